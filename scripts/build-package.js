@@ -29,7 +29,7 @@ async function declarations() {
     .filter(name => name !== 'processes')
     .map(name => {
       const setting = settingOf(name)
-      const comment = `${setting.doc} Allowed: ${setting.allowed}.`.replaceAll('*/', '*\\/')
+      const comment = `${setting.doc} Valid values: ${setting.allowed}.`.replaceAll('*/', '*\\/')
       return `  /** ${comment} */\n  readonly '${name}'?: ${typeOf(name, setting)} | undefined`
     })
   const broker = readFileSync(join(root, 'src', 'start', 'embedded-broker.ts'), 'utf8').replace(/^\/\/.*\n/, '')

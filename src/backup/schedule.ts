@@ -56,7 +56,7 @@ export function scheduledBackups(broker: Broker, store: ObjectStore, stopping: A
   const registers = [broker.metrics.registry]
   const age: Gauge<'target'> = new Gauge({
     name: 'bayou_backup_age_seconds',
-    help: 'On the coordinator: time since the last complete backup began, or since the first attempt if there is none',
+    help: 'Time since the last completed backup started, or since the first attempt if none has completed. Only the broker that runs backups reports it',
     labelNames: ['target'],
     registers,
     collect() {
@@ -64,7 +64,11 @@ export function scheduledBackups(broker: Broker, store: ObjectStore, stopping: A
       if (last?.term.isClosed === false) age.set({ target: config['backup.target'] }, Math.max(0, clock.now() - last.atMs) / 1000)
     },
   })
-  new Gauge({ name: 'bayou_backup_interval_seconds', help: 'backup.interval.ms', registers }).set(intervalMs / 1000)
+  new Gauge({
+    name: 'bayou_backup_interval_seconds',
+    help: 'Configured interval between scheduled backups (backup.interval.ms), in seconds',
+    registers,
+  }).set(intervalMs / 1000)
   const dueMs = ({ atMs, isBackup, partial }: Last): number => (partial?.atMs ?? (isBackup ? atMs : -Infinity)) + intervalMs
 
   return {

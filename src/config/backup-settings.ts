@@ -7,27 +7,27 @@ const HOUR_MS = 3_600_000
 export const backupSettings = {
   'backup.target': {
     ...laneStoreSettings['lane.store'],
-    doc: 'Where the coordinator puts a backup in each backup.interval.ms: a store outside of `store`. Empty: no backups on a schedule.',
+    doc: 'Destination for scheduled backups, which one broker writes every backup.interval.ms. It must be outside `store`. If empty, scheduled backups are disabled.',
   },
   'backup.target.endpoint': {
     ...laneStoreSettings['lane.store.endpoint'],
-    doc: 'The server of a backup.target with s3://. Empty: as for `store`, from the environment.',
+    doc: 'S3 endpoint for an s3:// backup.target. If empty, it comes from the environment, as for `store`.',
   },
   'backup.target.region': text(
     '',
     /^[\w-]{0,64}$/,
-    'the name of a region',
-    'The region of a backup.target with s3://. Empty: as for `store`.',
+    'a region name',
+    'Region of an s3:// backup.target. If empty, it is determined as for `store`.',
   ),
   'backup.target.kms.key.id': {
     ...bucketSettings['store.s3.kms.key.id'],
-    doc: 'The KMS key of a backup.target with s3://. Empty: store.s3.kms.key.id if the target takes it, else the default of its bucket.',
+    doc: "KMS key for an s3:// backup.target. If empty, store.s3.kms.key.id is used if the target accepts it, and otherwise the bucket's default encryption.",
   },
-  'backup.interval.ms': integer(HOUR_MS, 1000, 2 ** 31 - 1, 'Milliseconds from the start of a backup to the start of the next one.'),
+  'backup.interval.ms': integer(HOUR_MS, 1000, 2 ** 31 - 1, 'Interval between the starts of scheduled backups, in milliseconds.'),
   'backup.retention.ms': integer(
     30 * 24 * HOUR_MS,
     -1,
     Number.MAX_SAFE_INTEGER,
-    'Milliseconds after which a scheduled backup expires, unless it is the newest one. -1: never.',
+    'Retention time for scheduled backups, in milliseconds. The latest backup never expires. -1 retains all backups.',
   ),
 }

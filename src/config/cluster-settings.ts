@@ -7,31 +7,36 @@ export const oneAddressSetting = {
   'one.address': optionalAddress(
     'none',
     'none',
-    'Address of a load balancer, Service or port-forward that leads to any broker. Clients are told of one node there, and each broker passes their requests on to the leaders. It counts for all listeners but that of inter.broker.listener.name, if there are others; listener.name.<name>.one.address sets it for one.',
+    'Address of a load balancer, Kubernetes Service or port-forward that reaches any broker. Clients see a single broker at this address, and brokers forward their requests to the leaders. Applies to every listener except inter.broker.listener.name, unless that is the only listener. To set it per listener, use listener.name.<name>.one.address.',
   ),
 }
 
 export const clusterSettings = {
   ...oneAddressSetting,
   'broker.heartbeat.interval.ms': kafka(
-    integer(2000, 10, 600_000, 'Milliseconds between two heartbeats, each of which is a write to the store. A lone broker writes none.'),
+    integer(
+      2000,
+      10,
+      600_000,
+      'Interval between broker heartbeats, in milliseconds. Each is one write to the object store. A single-broker cluster writes none.',
+    ),
   ),
   'broker.session.timeout.ms': kafka(
     integer(
       9000,
       30,
       3_600_000,
-      'Milliseconds after the last heartbeat of this broker within which others take over its topics. At least three heartbeat intervals.',
+      "Failover timeout: other brokers take over this broker's topics within this many milliseconds of its last heartbeat. Must be at least three heartbeat intervals.",
     ),
   ),
   'auto.leader.rebalance.enable': kafka(
     flag(
       true,
-      'Whether this broker gives topics to brokers that have less traffic or fewer partitions. With a budget or an interval for the write-ahead log, one broker leads a small load.',
+      'Whether this broker moves topic leadership to brokers with less traffic or fewer partitions. With cost.budget.dollars or lane.interval.ms, a lightly loaded cluster may instead move its topics to one broker.',
     ),
   ),
   'leader.imbalance.check.interval.seconds': kafka(
-    integer(30, 1, 86_400, 'Seconds between two checks of the balance. It is also checked when a broker has joined.'),
+    integer(30, 1, 86_400, 'Interval between leader balance checks, in seconds. A check also runs when a broker joins.'),
   ),
   ...zoneSettings,
 }

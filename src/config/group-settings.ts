@@ -19,51 +19,53 @@ export const shareSettings = {
     'session.timeout.ms',
     [45_000, 45_000, 60_000],
     [1, int32Max],
-    'Milliseconds without a heartbeat after which a member leaves its share group.',
+    'Share group session timeout, in milliseconds. A member that sends no heartbeat for this long is removed.',
   ),
   ...ranged(
     'share',
     'heartbeat.interval.ms',
     [5000, 5000, 15_000],
     [1, int32Max],
-    'Milliseconds between two heartbeats of a member of a share group.',
+    'Heartbeat interval for share group members, in milliseconds.',
   ),
   ...ranged(
     'share',
     'record.lock.duration.ms',
     [15_000, 30_000, 60_000],
     [1000, 3_600_000],
-    'Milliseconds after which a record that was neither acknowledged nor renewed is delivered again.',
+    'Record lock duration, in milliseconds. A record is redelivered if it is neither acknowledged nor renewed within this time.',
   ),
-  ...ranged('share', 'delivery.count.limit', [2, 5, 10], [2, 25], 'How often a record is delivered before it is given up.'),
+  ...ranged('share', 'delivery.count.limit', [2, 5, 10], [2, 25], 'Maximum number of delivery attempts for a record in a share group.'),
   ...ranged(
     'share',
     'partition.max.record.locks',
     [100, 2000, 4000],
     [100, 10_000],
-    'Most records of one partition that were delivered to a share group and are not finished.',
+    'Maximum number of in-flight records (delivered but not completed) per partition and share group.',
   ),
-  'group.share.max.size': kafka(integer(200, 1, 1000, 'Most members of one share group.')),
-  'group.share.max.share.sessions': kafka(integer(2000, 1, int32Max, 'Most share consumers that fetch at a time.')),
+  'group.share.max.size': kafka(integer(200, 1, 1000, 'Maximum number of members in a share group.')),
+  'group.share.max.share.sessions': kafka(
+    integer(2000, 1, int32Max, 'Maximum number of concurrent share sessions (fetching share consumers).'),
+  ),
   'errors.deadletterqueue.auto.create.topics.enable': kafka(
-    flag(false, 'Whether the dead-letter topic of a share group is created if it does not exist.'),
+    flag(false, "Whether to create a share group's dead-letter topic automatically if it does not exist."),
   ),
   'errors.deadletterqueue.topic.name.prefix': kafka(
     text(
       'dlq.',
       /^[\w.-]*$/,
       'letters, digits, dots, underscores and hyphens',
-      'How the names of dead-letter topics must begin. Empty: any name is allowed.',
+      'Required prefix for dead-letter topic names. If empty, any name is allowed.',
     ),
   ),
   'share.coordinator.state.topic.num.partitions': kafka(
-    integer(50, 1, 10_000, 'Partitions of __share_group_state. It has an effect only before the topic exists.'),
+    integer(50, 1, 10_000, 'Number of partitions of __share_group_state. Applies only when that topic is created.'),
   ),
   'share.state.bytes': integer(
     128 * MiB,
     MiB,
     1024 * 1024 * MiB,
-    'Memory in bytes for the delivery state of share groups, about 130 bytes for each record in flight. Above it delivery is slow.',
+    'Memory limit for share group delivery state, in bytes (about 130 per in-flight record). Above the limit, delivery slows down.',
   ),
 }
 
@@ -73,23 +75,23 @@ export const streamsSettings = {
     'session.timeout.ms',
     [45_000, 45_000, 60_000],
     [1, int32Max],
-    'Milliseconds without a heartbeat after which a member leaves its streams group.',
+    'Streams group session timeout, in milliseconds. A member that sends no heartbeat for this long is removed.',
   ),
   ...ranged(
     'streams',
     'heartbeat.interval.ms',
     [5000, 5000, 15_000],
     [1, int32Max],
-    'Milliseconds between two heartbeats of a member of a streams group.',
+    'Heartbeat interval for streams group members, in milliseconds.',
   ),
   'group.streams.initial.rebalance.delay.ms': kafka(
-    integer(3000, 0, int32Max, 'Milliseconds for which an empty streams group waits for more members before it assigns tasks.'),
+    integer(3000, 0, int32Max, 'How long an empty streams group waits for more members before it assigns tasks, in milliseconds.'),
   ),
-  'group.streams.num.standby.replicas': kafka(integer(0, 0, 10, 'Copies of the state of each task that other instances keep.')),
-  'group.streams.max.standby.replicas': kafka(
-    integer(2, 0, 10, 'Highest streams.num.standby.replicas that a group can be configured to have.'),
+  'group.streams.num.standby.replicas': kafka(integer(0, 0, 10, "Number of standby replicas of each task's state on other instances.")),
+  'group.streams.max.standby.replicas': kafka(integer(2, 0, 10, 'Maximum value of the group config streams.num.standby.replicas.')),
+  'group.streams.max.size': kafka(
+    integer(500, 1, int32Max, 'Maximum number of members in a streams group. Each stream thread is a member.'),
   ),
-  'group.streams.max.size': kafka(integer(500, 1, int32Max, 'Most members of one streams group. Each stream thread is a member.')),
 }
 
 /** The group configs that have the three settings of `ranged`, by the type of group. */
@@ -123,7 +125,7 @@ function ranged<Type extends string, Name extends string>(
 ): Ranged<Type, Name> {
   return {
     [`group.${type}.${name}`]: kafka(integer(usual, ...allowed, doc)),
-    [`group.${type}.min.${name}`]: kafka(integer(min, ...allowed, `Lowest ${type}.${name} that a group can be configured to have.`)),
-    [`group.${type}.max.${name}`]: kafka(integer(max, ...allowed, `Highest ${type}.${name} that a group can be configured to have.`)),
+    [`group.${type}.min.${name}`]: kafka(integer(min, ...allowed, `Minimum value of the group config ${type}.${name}.`)),
+    [`group.${type}.max.${name}`]: kafka(integer(max, ...allowed, `Maximum value of the group config ${type}.${name}.`)),
   } as Ranged<Type, Name>
 }

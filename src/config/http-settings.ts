@@ -2,44 +2,46 @@
 import { flag, oneOf, optionalAddress, secret, text } from './setting.ts'
 
 export const httpSettings = {
-  http: optionalAddress('127.0.0.1:9644', 'off', 'Address on which the broker serves health, metrics and the HTTP API.'),
+  http: optionalAddress('127.0.0.1:9644', 'off', 'Address on which the broker serves health checks, metrics and the HTTP API.'),
   'http.api': oneOf(
     'auto',
     ['auto', 'off', 'read', 'write'],
-    'What the HTTP API allows: with read it shows records, users and settings, with write it also changes things. auto is write for clients that authenticate (http.auth), and for those on this machine if the port is on a loopback address and a Kafka listener needs no authentication either. Other clients see only names, configs, offsets and figures. ACLs count in any case.',
+    'Access level of the HTTP API. `read` exposes records, users and settings. `write` also allows changes. `auto` grants write access to authenticated clients (http.auth), and to local clients if the port is bound to a loopback address and a Kafka listener also requires no authentication. Other clients see only names, configs, offsets and statistics. ACLs always apply.',
   ),
   'http.auth': oneOf(
     'none',
     ['none', 'basic', 'bearer'],
-    'How clients of the HTTP port authenticate: basic with name and password of a user of SASL listeners, bearer with http.token. With either, the tokens of listeners with OAUTHBEARER count too. Health is open in any case.',
+    'Authentication method of the HTTP port. `basic`: a SASL user name and password. `bearer`: http.token. Both also accept the tokens that OAUTHBEARER listeners accept. Health checks never require authentication.',
   ),
   'http.token': secret(
     text(
       '',
       /^([\w.~+/=-]{16,})?$/,
-      'at least 16 letters, digits and -._~+/=',
-      'The token for http.auth = bearer. It is optional if a listener has OAUTHBEARER.',
+      'at least 16 characters (letters, digits and -._~+/=)',
+      'Bearer token for http.auth=bearer. Optional if a listener uses OAUTHBEARER.',
     ),
   ),
-  'http.metrics.public': flag(false, 'Whether /metrics needs no authentication, whatever http.auth is.'),
-  'http.tls': flag(false, 'Whether the HTTP port uses TLS, with the certificate of the settings ssl.keystore.'),
+  'http.metrics.public': flag(false, 'Whether /metrics is served without authentication, regardless of http.auth.'),
+  'http.tls': flag(false, 'Whether the HTTP port uses TLS, with the certificate from the `ssl.keystore.*` settings.'),
   'http.hosts': text(
     '',
     /^(\*|[\w.-]+(\s*,\s*[\w.-]+)*)?$/,
-    'a list of names, or *',
-    'Names under which clients reach the HTTP port, besides IP addresses, names without a dot and the advertised ones. By default, those of the Services in its Kubernetes namespace. Requests for others are refused, so that a web page cannot read the port through the browser of a visitor (DNS rebinding). * stands for all names, and so does an empty list if the port is not on a loopback address, except for the HTTP API without http.auth.',
+    'a list of host names, or *',
+    "Host names that the HTTP port accepts, in addition to IP addresses, names without a dot and advertised names. By default, Service names in the broker's Kubernetes namespace are accepted. Other names are rejected to prevent DNS rebinding attacks from web pages. * accepts any name. So does an empty list if the port is not bound to a loopback address, except for HTTP API requests when http.auth is none.",
   ),
   'console.oidc.client.id': text(
     '',
     /^[ -~]*$/,
-    'the id of a client',
-    'The client with which the console signs users in by OpenID Connect, at the provider sasl.oauthbearer.expected.issuer.',
+    'a client id',
+    'OpenID Connect (OIDC) client id for signing in to the console. The identity provider is sasl.oauthbearer.expected.issuer.',
   ),
-  'console.oidc.client.secret': secret(text('', /^[ -~]*$/, 'a text on one line', 'The secret of that client, unless it is a public one.')),
+  'console.oidc.client.secret': secret(
+    text('', /^[ -~]*$/, 'a single-line string', 'OIDC client secret for console.oidc.client.id. Not needed for a public client.'),
+  ),
   'console.oidc.scope': text(
     'openid profile email',
     /^([!-~]+ +)*openid( +[!-~]+)*$/,
-    'scopes with spaces between them, among them openid',
-    'The scopes that the console asks for. Many providers renew tokens only with offline_access.',
+    'space-separated scopes that include openid',
+    'OIDC scopes that the console requests. Many providers refresh tokens only with offline_access.',
   ),
 }

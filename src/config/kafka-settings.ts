@@ -86,12 +86,12 @@ export function kafkaSetting(name: string, raw: unknown): KafkaSetting | null {
       return { kind: 'refused', reason: 'Java classes cannot be loaded' }
     case 'ssl.keystore.password':
     case 'ssl.truststore.password':
-      return { kind: 'refused', reason: 'files in PEM format have no password. That of an encrypted private key is ssl.key.password' }
+      return { kind: 'refused', reason: 'PEM files have no store password. For an encrypted private key, use ssl.key.password' }
     default:
       if (ignored.has(name) || ignoredFamilies.test(name)) return { kind: 'ignored' }
       if (/(^|\.)sasl\.jaas\.config$/.test(name))
-        return { kind: 'refused', reason: 'users are created with kafka-configs.sh or named in sasl.users' }
-      if (notHere.test(name)) return { kind: 'refused', reason: 'this part of Kafka does not exist here' }
+        return { kind: 'refused', reason: 'JAAS is not supported. Create users with kafka-configs.sh, or list them in sasl.users' }
+      if (notHere.test(name)) return { kind: 'refused', reason: 'Bayou does not support this Kafka feature' }
       return policies.test(name) ? { kind: 'refused', reason: 'Java classes cannot be loaded' } : null
   }
 }

@@ -5,7 +5,7 @@ export const linkSettings = {
   'link.config.dir': text(
     '.',
     /^[^\0]+$/,
-    'the path of a folder',
-    'The folder with the client.properties of links. A user with ALTER on the cluster can let the broker log in at any address with each .properties file that is directly in it.',
+    'a directory path',
+    'Directory with the client.properties files for cluster links. A user with ALTER on the cluster can make the broker authenticate to any address with any .properties file directly in this directory.',
   ),
 }

@@ -107,19 +107,20 @@ export function listenerProblems(config: ListenerSettings): readonly ListenerPro
   }
   const names = new Set(named.map(([name]) => name))
   if ([...named, ...advertised].some(([, { port }]) => port > portMax)) {
-    problems.push({ name: 'listeners', other: 'advertised.listeners', allowed: `a list with ports up to ${portMax}` })
+    problems.push({ name: 'listeners', other: 'advertised.listeners', allowed: `port numbers up to ${portMax}` })
   }
   const ports = named.map(([, { port }]) => port).filter(port => port !== 0)
   if (names.size < named.length || new Set(ports).size < ports.length) {
-    problems.push({ name: 'listeners', other: 'listeners', allowed: 'a list in which each name and each port is there once' })
+    problems.push({ name: 'listeners', other: 'listeners', allowed: 'unique listener names and ports' })
   }
   const protocols = protocolsOf(config)
   for (const name of names) {
     if (protocols.has(name)) continue
-    problems.push({ name: 'listener.security.protocol.map', other: 'listeners', allowed: `a list with a protocol for ${name}` })
+    problems.push({ name: 'listener.security.protocol.map', other: 'listeners', allowed: `a security protocol for the listener ${name}` })
   }
   for (const [name] of advertised) {
-    if (!names.has(name)) problems.push({ name: 'advertised.listeners', other: 'listeners', allowed: 'a list of names in listeners' })
+    if (!names.has(name))
+      problems.push({ name: 'advertised.listeners', other: 'listeners', allowed: 'only listener names that are defined in listeners' })
   }
   for (const { name, address, advertised: told } of listenersOf(config)) {
     const { host, port } = told ?? address
@@ -133,7 +134,7 @@ export function listenerProblems(config: ListenerSettings): readonly ListenerPro
   }
   const between = config['inter.broker.listener.name'].toUpperCase()
   if (between !== '' && !names.has(between)) {
-    problems.push({ name: 'inter.broker.listener.name', other: 'listeners', allowed: 'a name in listeners' })
+    problems.push({ name: 'inter.broker.listener.name', other: 'listeners', allowed: 'a listener name that is defined in listeners' })
   }
   return problems
 }
@@ -146,7 +147,7 @@ export function overrideProblems(config: Config): readonly ListenerProblem[] {
   const prefixes = [controllerListener, ...listenersOf(config).map(({ name }) => name)].map(name => `${name.toLowerCase()}.`)
   return Object.keys(config['listener.name'])
     .filter(key => !prefixes.some(prefix => key.startsWith(prefix)))
-    .map(key => ({ name: 'listeners', advice: `listener.name.${key} is for a listener that is not among them` }))
+    .map(key => ({ name: 'listeners', advice: `listener.name.${key} refers to a listener that is not defined in listeners` }))
 }
 
 function unreachable(setting: string, example: string): string {

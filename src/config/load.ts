@@ -166,10 +166,10 @@ function fromFlags({ flags, otherFlags = [] }: ConfigSources, problems: ConfigPr
   const strays = Object.keys(flags).filter(flag => !flag.startsWith('-'))
   if (strays.length > 0) {
     // `npm start --store memory:` causes this: npm keeps the flag for itself and passes on only its value.
-    const hint = 'a setting is given as --name value, and after npm start with -- before it: npm start -- --store data'
+    const hint = 'pass settings as --name value; with npm start, put -- before them: npm start -- --store data'
     // An unquoted password that contains a space causes this too, so values that may be secret are hidden.
     const shown = strays.map(stray => shownFor(Object.keys(flags).join(' '), stray))
-    problems.push({ setting: strays[0]!, message: `unexpected on the command line: ${shown.join(', ')} (${hint})` })
+    problems.push({ setting: strays[0]!, message: `unexpected command-line arguments: ${shown.join(', ')} (${hint})` })
   }
   for (const [flag, raw] of Object.entries(flags)) {
     if (strays.includes(flag)) continue
@@ -244,8 +244,8 @@ function fromFile(path: string, readFile: (path: string) => string, notes: Notes
   const settings = settingsIn(path, content)
   if (typeof settings === 'string') return broken(settings)
   for (const [name, all] of Map.groupBy(settings, ([each]) => each)) {
-    if (name === 'config') broken('a file cannot name another file')
-    else if (all.length > 1 && isSettingName(name)) broken(`${name} is there twice`)
+    if (name === 'config') broken('config cannot be set inside a configuration file')
+    else if (all.length > 1 && isSettingName(name)) broken(`${name} is set more than once`)
   }
   const entries = settings.map(([name, raw]) => ({ name, raw, origin: path }))
   return fromEntries(entries, ranks.file, notes)
@@ -321,7 +321,7 @@ function impossible(
   if (problem !== undefined) return { setting: name, message: `listener.name.${problem.message} (from ${origin})` }
   const spelling = typeof raw === 'string' && setting.secret !== true ? nearestWord(raw, setting.words) : ''
   const hint = rank === ranks.file && setting.type === 'string' ? spelling + yamlHint(raw) : spelling
-  return { setting: name, message: `${name} = ${value} (from ${origin}): allowed is ${setting.allowed}${hint}` }
+  return { setting: name, message: `${name} = ${value} (from ${origin}): expected ${setting.allowed}${hint}` }
 }
 
 /** Returns a "did you mean" hint with the word nearest to `raw`, or '' if none is near. */
@@ -336,7 +336,7 @@ function relationProblems(config: Config, origins: Record<SettingName, string>):
     const { name } = problem
     const what = `${name} = ${show(settingOf(name).format(config[name]))} (from ${origins[name]})`
     if ('advice' in problem) return { setting: name, message: `${what}: ${problem.advice}` }
-    return { setting: name, message: `${what}: allowed is ${problem.allowed}; ${problem.other} is from ${origins[problem.other]}` }
+    return { setting: name, message: `${what}: expected ${problem.allowed}; ${problem.other} comes from ${origins[problem.other]}` }
   })
 }
 

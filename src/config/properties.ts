@@ -16,7 +16,8 @@ export function parseProperties(content: string): ReadonlyMap<string, Property> 
   for (const { text, line } of logicalLines(content)) {
     const [head, rawName] = nameAndSeparator.exec(text)!
     const [name, value] = [unescaped(rawName!), unescaped(text.slice(head.length))]
-    if (name === null || value === null) return String.raw`line ${line} has \u without four hexadecimal digits; a backslash is written \\`
+    if (name === null || value === null)
+      return String.raw`line ${line} has \u without four hexadecimal digits; write a literal backslash as \\`
     properties.set(name, { value, line })
   }
   return properties

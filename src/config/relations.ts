@@ -41,21 +41,21 @@ export function brokenRelations(config: Config): readonly RelationProblem[] {
     problems.push({ name: 'store.s3.encryption', other: 'store.s3.kms.key.id', allowed: 'aws:kms or aws:kms:dsse' })
   }
   if (config['cost.budget.dollars'] > 0 && config['cost.budget.dollars'] < budgetDollarsMin)
-    problems.push({ name: 'cost.budget.dollars', advice: `allowed is 0 for no budget, or at least ${budgetDollarsMin}` })
+    problems.push({ name: 'cost.budget.dollars', advice: `expected 0 for no budget, or at least ${budgetDollarsMin}` })
   for (const name of ['lane.store.endpoint', 'lane.store.region'] as const) {
     if (config[name] !== '' && !config['lane.store'].startsWith('s3://'))
       problems.push({ name, advice: 'it has no effect unless lane.store begins with s3://' })
   }
   if (config['catalog.credential'] !== '' && !config['catalog.url'].startsWith('http'))
-    problems.push({ name: 'catalog.url', advice: 'catalog.credential has no effect without the URL of a Unity Catalog' })
+    problems.push({ name: 'catalog.url', advice: 'catalog.credential has no effect without a Unity Catalog URL' })
   // In a policy, * is a wildcard and $ begins a variable. Directory buckets have no permissions by prefix.
   if (config['table.credentials.enable'] && !/^s3:\/\/(?![^/]*--xa?-s3(\/|$))[^*$]+$/.test(config.store))
     problems.push({
       name: 'table.credentials.enable',
-      advice: 'it needs a store with s3:// that is no directory bucket, and has no * or $',
+      advice: 'it requires an s3:// store that is not a directory bucket and has no * or $ in its URL',
     })
   if (config.processes > 1 && config.store.startsWith('memory:')) {
-    problems.push({ name: 'processes', other: 'store', allowed: '1, because processes cannot share a store in memory' })
+    problems.push({ name: 'processes', other: 'store', allowed: '1, because processes cannot share an in-memory store' })
   }
   const ofListeners = [...listenerProblems(config), ...overrideProblems(config)]
   return [...problems, ...(ofListeners.length > 0 ? ofListeners : httpProblems(config))]
@@ -69,9 +69,12 @@ function* httpProblems(config: Config): Generator<RelationProblem> {
     if (config['console.oidc.client.secret'] !== '') yield { name, advice: 'console.oidc.client.secret has no effect without it' }
     return
   }
-  if (config['http.auth'] === 'none') yield { name, advice: 'it needs http.auth = bearer, or basic for passwords as well' }
+  if (config['http.auth'] === 'none') yield { name, advice: 'it requires http.auth = bearer, or basic to accept passwords as well' }
   if (issuerSettingsOf(config) === undefined)
-    yield { name, advice: 'it needs a SASL listener with OAUTHBEARER, and the URL of the provider in sasl.oauthbearer.expected.issuer' }
+    yield {
+      name,
+      advice: 'it requires a SASL listener with OAUTHBEARER, and the identity provider URL in sasl.oauthbearer.expected.issuer',
+    }
 }
 
 type NumberSetting = { [Name in SettingName]: Config[Name] extends number ? Name : never }[SettingName]

@@ -5,15 +5,15 @@ export const schemaSettings = {
   'schema.registry.url': text(
     '',
     /^(https?:\/\/[^\s@,?#]+)?$/,
-    'one URL with http: or https:, without user and password',
-    'A schema registry in which the broker looks up schemas. If it is set, the built-in registry is off.',
+    'a single http or https URL without credentials',
+    'URL of an external schema registry in which the broker looks up schemas. Setting it disables the built-in registry.',
   ),
-  'schema.registry.user': text('', /^[^:]*$/, 'a name without a colon', 'The user or API key for that registry.'),
-  'schema.registry.password': secret(text('', /^/, 'any text', 'The password or API secret of that user.')),
+  'schema.registry.user': text('', /^[^:]*$/, 'a name without a colon', 'User name or API key for the external schema registry.'),
+  'schema.registry.password': secret(text('', /^/, 'a string', 'Password or API secret for the external schema registry.')),
   'schema.registry.ca': text(
     '',
     /^/,
     'a path',
-    'Path of a PEM file with the authorities that sign the certificate of that registry. Empty: those of Node.',
+    'Path of a PEM file with the CA certificates for the external schema registry. If empty, the Node.js defaults are used.',
   ),
 }

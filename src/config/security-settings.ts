@@ -17,7 +17,7 @@ export const listenerSettings = {
       '',
       listenerList,
       'a list of NAME://host:port',
-      'Addresses on which the broker serves the Kafka protocol, if there is more than one or if clients use TLS or SASL. Without a host, it listens on all interfaces and advertises the name of the machine. It replaces listen, unless that has a source with precedence.',
+      "Listeners for Kafka clients. Use this for multiple listeners, TLS or SASL. A listener without a host binds to all interfaces and advertises the machine's host name. Overrides `listen`, unless `listen` comes from a higher-precedence source.",
     ),
   ),
   'advertised.listeners': kafka(
@@ -25,7 +25,7 @@ export const listenerSettings = {
       '',
       listenerList,
       'a list of NAME://host:port',
-      'Addresses that the clients of each listener are told to connect to. Port 0 stands for the port in use. A listener that is not named here is advertised as it is in listeners.',
+      'Addresses advertised to the clients of each listener. Port 0 means the port that the listener is bound to. Listeners omitted here advertise their address from `listeners`.',
     ),
   ),
   'listener.security.protocol.map': kafka(
@@ -35,8 +35,8 @@ export const listenerSettings = {
       text(
         'PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL',
         protocolMap,
-        'a list of NAME:protocol with the protocols PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL',
-        'The security protocol of each listener name.',
+        'a list of NAME:protocol, where protocol is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL',
+        'Maps listener names to security protocols.',
       ),
     ),
   ),
@@ -44,8 +44,8 @@ export const listenerSettings = {
     text(
       '',
       /^[\w.-]*$/,
-      'the name of a listener',
-      'The listener at which this broker reaches the others. Without it, their listeners are tried in order. Brokers authenticate each other with keys of their own, whatever the protocol of the listener.',
+      'a listener name',
+      "Listener that this broker uses to connect to other brokers. If unset, their listeners are tried in order. Brokers authenticate each other with their own keys, regardless of the listener's protocol.",
     ),
   ),
 }
@@ -56,39 +56,44 @@ export const tlsSettings = {
       '',
       anything,
       'a list of paths',
-      'Path of a PEM file with the private key and the certificate chain. With several files, separated by commas, the broker chooses one by the server name that the client asks for (SNI).',
+      'Path of a PEM file with the private key and certificate chain. With multiple comma-separated files, the broker selects one by the server name that the client requests (SNI).',
     ),
   ),
   // Secret as in Kafka, because PEM text often has the key beside the chain.
   'ssl.keystore.certificate.chain': secret(
-    kafka(text('', anything, 'PEM text or the path of a file', 'The certificate chain, if it is not in ssl.keystore.location.')),
+    kafka(text('', anything, 'PEM text or a file path', 'Certificate chain, as an alternative to ssl.keystore.location.')),
   ),
   'ssl.keystore.key': secret(
-    kafka(text('', anything, 'PEM text or the path of a file', 'The private key of ssl.keystore.certificate.chain, in PKCS #8.')),
+    kafka(text('', anything, 'PEM text or a file path', 'Private key for ssl.keystore.certificate.chain, in PKCS #8 format.')),
   ),
-  'ssl.key.password': secret(kafka(text('', anything, 'a text', 'The password of the private key, if the key is encrypted.'))),
+  'ssl.key.password': secret(kafka(text('', anything, 'a string', 'Password of the private key, if the key is encrypted.'))),
   'ssl.keystore.type': kafka(oneOf('PEM', ['PEM'], 'Format of the private key and the certificate chain.')),
   'ssl.truststore.location': kafka(
-    text('', anything, 'a path', 'Path of a PEM file with the certificates of the authorities that sign certificates of clients.'),
+    text('', anything, 'a path', 'Path of a PEM file with the CA certificates used to verify client certificates.'),
   ),
   'ssl.truststore.certificates': kafka(
-    text('', anything, 'PEM text or the path of a file', 'The same certificates, if they are not in ssl.truststore.location.'),
+    text(
+      '',
+      anything,
+      'PEM text or a file path',
+      'CA certificates used to verify client certificates, as an alternative to ssl.truststore.location.',
+    ),
   ),
-  'ssl.truststore.type': kafka(oneOf('PEM', ['PEM'], 'Format of the certificates of authorities.')),
+  'ssl.truststore.type': kafka(oneOf('PEM', ['PEM'], 'Format of the CA certificates.')),
   'ssl.client.auth': kafka(
     oneOf(
       'none',
       ['none', 'requested', 'required'],
-      'Whether clients authenticate with a certificate. On SASL_SSL listeners it has an effect only if it is set for the listener.',
+      'Whether clients authenticate with a certificate (mutual TLS). On SASL_SSL listeners, only a per-listener value takes effect.',
     ),
   ),
-  'ssl.enabled.protocols': kafka(someOf(['TLSv1.2', 'TLSv1.3'], ['TLSv1.2', 'TLSv1.3'], 'Versions of TLS that clients can use.')),
+  'ssl.enabled.protocols': kafka(someOf(['TLSv1.2', 'TLSv1.3'], ['TLSv1.2', 'TLSv1.3'], 'TLS versions that clients can use.')),
   'ssl.cipher.suites': kafka(
     text(
       '',
       /^[\w-]*([,:][\w-]+)*$/,
-      'a list of names',
-      'Cipher suites by their IANA or OpenSSL names. Without any, those of Node are used.',
+      'a list of cipher suite names',
+      'Enabled cipher suites, by IANA or OpenSSL name. If empty, the Node.js defaults are used.',
     ),
   ),
   'ssl.principal.mapping.rules': kafka(
@@ -96,7 +101,7 @@ export const tlsSettings = {
       'DEFAULT',
       anything,
       'a list of DEFAULT and RULE:pattern/replacement/[LU]',
-      'How the distinguished name of a client certificate becomes the name of a user. The first rule that matches counts.',
+      "Rules that map a client certificate's distinguished name to a user name. The first matching rule applies.",
     ),
   ),
 }
@@ -108,46 +113,53 @@ export const saslSettings = {
     someOf(
       ['SCRAM-SHA-256', 'SCRAM-SHA-512'],
       ['SCRAM-SHA-256', 'SCRAM-SHA-512', 'PLAIN', 'OAUTHBEARER'],
-      'Mechanisms with which clients of SASL listeners can authenticate (GSSAPI in Kafka). PLAIN sends passwords as they are, so use it with TLS only.',
+      "SASL mechanisms enabled for clients (Kafka's default is GSSAPI). PLAIN sends passwords in clear text, so use it only with TLS.",
     ),
   ),
   'sasl.users': secret(
     text(
       '',
       anything,
-      'a list of name:password, or the path of a file with it',
-      'Users that exist besides those that are created with kafka-configs.sh, for example the first administrator. Each is on a line of its own, or all are on one line, separated by commas. A file is read again when it changes.',
+      'a list of name:password, or the path of a file that contains one',
+      'Static users, such as the first administrator, in addition to those created with kafka-configs.sh. List one per line, or all on one line separated by commas. A file is reloaded when it changes.',
     ),
   ),
   'connections.max.reauth.ms': kafka(
-    long(0, 0, 'Milliseconds after which a client has to authenticate again (KIP-368), or its connection is closed; 0 for no limit.'),
+    long(0, 0, 'Time in milliseconds after which a client must re-authenticate (KIP-368) or be disconnected. 0 means no limit.'),
   ),
   'connection.failed.authentication.delay.ms': kafka(
-    integer(100, 0, 60_000, 'Milliseconds for which the answer to a failed authentication is delayed.'),
+    integer(100, 0, 60_000, 'Delay before responding to a failed authentication, in milliseconds.'),
   ),
   'sasl.server.max.receive.size': kafka(
-    integer(512 * 1024, 1024, 256 * 1024 * 1024, 'Largest request in bytes before a client is authenticated.'),
+    integer(512 * 1024, 1024, 256 * 1024 * 1024, 'Maximum request size before a client has authenticated, in bytes.'),
   ),
   'sasl.oauthbearer.jwks.endpoint.url': kafka(
     text(
       '',
       /^((https?|file):\/\/.+)?$/,
-      'a URL with https: or file:',
-      'Where the public keys for the tokens of OAUTHBEARER clients are (JWKS).',
+      'an https: or file: URL',
+      'URL of the JSON Web Key Set (JWKS) used to verify OAUTHBEARER tokens.',
     ),
   ),
-  'sasl.oauthbearer.jwks.endpoint.refresh.ms': kafka(long(hourMs, 1000, 'Milliseconds after which the keys are fetched again.')),
-  'sasl.oauthbearer.expected.issuer': kafka(text('', anything, 'a text', 'The issuer (iss) that tokens must have. If empty, any.')),
+  'sasl.oauthbearer.jwks.endpoint.refresh.ms': kafka(long(hourMs, 1000, 'Interval between JWKS refreshes, in milliseconds.')),
+  'sasl.oauthbearer.expected.issuer': kafka(
+    text('', anything, 'a string', 'Required token issuer (iss claim). If empty, any issuer is accepted.'),
+  ),
   'sasl.oauthbearer.expected.audience': kafka(
-    text('', anything, 'a list of texts', 'The audiences (aud) of which tokens must have one. If empty, any.'),
+    text(
+      '',
+      anything,
+      'a list of strings',
+      'Accepted token audiences (aud claim). A token must have at least one. If empty, any audience is accepted.',
+    ),
   ),
   'sasl.oauthbearer.clock.skew.seconds': kafka(
-    integer(30, 0, 3600, 'Seconds by which the clocks of the broker and the authorization server may differ.'),
+    integer(30, 0, 3600, 'Allowed clock skew between the broker and the authorization server, in seconds.'),
   ),
-  'sasl.oauthbearer.sub.claim.name': kafka(text('sub', /./, 'the name of a claim', 'The claim of a token that is the name of the user.')),
+  'sasl.oauthbearer.sub.claim.name': kafka(text('sub', /./, 'a claim name', 'Token claim that contains the user name.')),
   'sasl.oauthbearer.unsecured.tokens.enable': flag(
     false,
-    'Whether tokens without a signature are accepted, so that everyone can be any user. For tests only.',
+    'Whether to accept unsigned tokens, which lets anyone impersonate any user. For testing only.',
   ),
 }
 
@@ -156,8 +168,8 @@ export const authorizationSettings = {
     text(
       '',
       /^(org\.apache\.kafka\.metadata\.authorizer\.StandardAuthorizer|kafka\.security\.authorizer\.AclAuthorizer)?$/,
-      'org.apache.kafka.metadata.authorizer.StandardAuthorizer or nothing',
-      'If set, clients may do only what ACLs allow. Otherwise they may do everything.',
+      'org.apache.kafka.metadata.authorizer.StandardAuthorizer or an empty string',
+      'Enables ACL authorization. If empty, all clients may perform all operations.',
     ),
   ),
   'super.users': kafka(
@@ -165,16 +177,16 @@ export const authorizationSettings = {
       '',
       /^\s*(User:[^;]+(;\s*User:[^;]+)*;?)?$/,
       'a list such as User:alice;User:bob',
-      'Users who may do everything, whatever the ACLs are.',
+      'Users who may perform all operations, regardless of ACLs.',
     ),
   ),
   acls: text(
     '',
     anything,
     'a list such as TOPIC:LITERAL:orders ALLOW READ * User:alice',
-    'ACLs that exist besides those that are created with kafka-acls.sh: resource, permission, operation, host and principal. They are separated by semicolons or lines.',
+    'Static ACLs, in addition to those created with kafka-acls.sh, separated by semicolons or newlines. Each consists of resource, permission, operation, host and principal.',
   ),
-  'allow.everyone.if.no.acl.found': kafka(flag(false, 'Whether everyone may use a resource for which there is no ACL.')),
+  'allow.everyone.if.no.acl.found': kafka(flag(false, 'Whether all users may access a resource that has no ACLs.')),
 }
 
 /** The settings that a listener can override. */
@@ -194,8 +206,8 @@ function overrideProblem(name: string, value: string): string | null {
   const [, setting = ''] = /^[^.]+\.(.+)$/.exec(name) ?? []
   const declared = Object.hasOwn(ownSettings, setting) ? ownSettings[setting] : undefined
   // `sasl.users` cannot be overridden, because all listeners share the same users.
-  if (declared === undefined || setting === 'sasl.users') return `${name} is no setting of a listener`
-  return declared.schema.safeParse(value).success ? null : `${name}: allowed is ${declared.allowed}`
+  if (declared === undefined || setting === 'sasl.users') return `${name} is not a per-listener setting`
+  return declared.schema.safeParse(value).success ? null : `${name}: expected ${declared.allowed}`
 }
 
 export const overrideSettings = {
@@ -220,8 +232,8 @@ export const overrideSettings = {
         }
       }),
     default: {},
-    doc: 'Settings for TLS, SASL and the number of connections that a single listener has for itself. In a file they are called listener.name.<name>.<setting>, as in Kafka, for example listener.name.internal.ssl.client.auth.',
-    allowed: 'a JSON object with <listener>.<setting> and the value as a text',
+    doc: 'Per-listener overrides of TLS, SASL and connection limit settings. In a file, write them as listener.name.<name>.<setting>, as in Kafka, for example listener.name.internal.ssl.client.auth.',
+    allowed: 'a JSON object that maps <listener>.<setting> to string values',
     type: 'string',
     format: overrides => JSON.stringify(overrides),
   }),

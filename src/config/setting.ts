@@ -7,7 +7,7 @@ export interface Setting<T> {
   readonly default: T
   /** One line of help with the unit of the value. */
   readonly doc: string
-  /** The valid values, as the end of the sentence "allowed is …". */
+  /** The valid values, as the end of the sentence "expected …". */
   readonly allowed: string
   /** The valid values, if they are a fixed list of words. */
   readonly words?: readonly string[]
@@ -37,7 +37,7 @@ export function integer(fallback: number, min: number, max: number, doc: string)
     schema: wholeNumber.pipe(z.int().min(min).max(max)),
     default: fallback,
     doc,
-    allowed: max === int32Max || max === Number.MAX_SAFE_INTEGER ? `an integer from ${min}` : `an integer from ${min} to ${max}`,
+    allowed: max === int32Max || max === Number.MAX_SAFE_INTEGER ? `an integer >= ${min}` : `an integer from ${min} to ${max}`,
     type: max <= int32Max ? 'int' : 'long',
     format: String,
   }
@@ -64,7 +64,7 @@ export function long(fallback: number, min: number, doc: string): Setting<number
     schema: wholeNumber.transform(n => Math.min(n, Number.MAX_SAFE_INTEGER)).pipe(z.int().min(min)),
     default: fallback,
     doc,
-    allowed: `an integer from ${min}`,
+    allowed: `an integer >= ${min}`,
     type: 'long',
     format: value => (value === Number.MAX_SAFE_INTEGER ? '9223372036854775807' : String(value)),
   }
@@ -140,7 +140,7 @@ export function address(fallback: string, doc: string): Setting<Address> {
     schema: addressText,
     default: addressText.parse(fallback),
     doc,
-    allowed: 'host:port (an IPv6 address in brackets; port 0 picks a free one)',
+    allowed: 'host:port (IPv6 addresses in brackets; port 0 picks a free port)',
     type: 'string',
     format: formatAddress,
   }

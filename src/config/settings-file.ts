@@ -15,7 +15,7 @@ function propertiesIn(content: string): (readonly [string, string])[] | string {
   if (typeof properties === 'string') return properties
   for (const [name, { line }] of properties) {
     // The message does not quote the line: it may be the rest of a key or password whose previous line lacks the continuation backslash.
-    if (!/^([a-z]{1,16}|[a-z][\w-]*(\.[\w-]+)+)$/i.test(name)) return `line ${line} does not begin with the name of a setting`
+    if (!/^([a-z]{1,16}|[a-z][\w-]*(\.[\w-]+)+)$/i.test(name)) return `line ${line} does not begin with a setting name`
   }
   return Array.from(properties, ([name, { value }]) => [name, kafkaValue(name, value)])
 }

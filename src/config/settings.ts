@@ -69,35 +69,35 @@ export const presets = {
 const usual = presets['low-latency']
 
 const processSettings = {
-  listen: address('127.0.0.1:9092', 'Address on which the broker serves the Kafka protocol.'),
-  advertise: optionalAddress('listen', 'listen', 'Address that clients are told to connect to. Port 0 stands for the port in use.'),
+  listen: address('127.0.0.1:9092', 'Address on which the broker listens for Kafka clients.'),
+  advertise: optionalAddress('listen', 'listen', 'Address advertised to clients. Port 0 means the port that the broker listens on.'),
   store: text(
     './bayou-data',
     /^(memory:|(s3|az):\/\/[a-z0-9][a-z0-9.-]+[a-z0-9](\/.*)?|gs:\/\/[a-z0-9][a-z0-9._-]+[a-z0-9](\/.*)?|file:\/\/\/.*|(?![a-zA-Z][a-zA-Z0-9+.-]+:).+)$/,
     'a path, file:///path, s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or memory:',
     'The object store that holds all data.',
   ),
-  config: text('', /./, 'the path of a file', 'Path of a file with settings. Flags and environment variables have precedence over it.'),
+  config: text('', /./, 'a file path', 'Path of a configuration file. Flags and environment variables override it.'),
   'kafka.variables.enable': flag(
     false,
-    "Whether the variables of Apache Kafka's container image count, such as KAFKA_NODE_ID for node.id. Otherwise the log names them.",
+    "Whether to apply the environment variables of Apache Kafka's container image, such as KAFKA_NODE_ID for node.id. If false, they are ignored and their names are logged.",
   ),
   profile: oneOf(
     'low-latency',
     ['low-latency', 'balanced', 'low-cost'],
-    'Preset for some of the settings below. The default is balanced on stores that charge for requests (AWS, GCS, Azure, R2, Tigris), and low-latency on all others.',
+    'Preset that trades latency against request cost. The default is balanced on object stores that charge for requests (AWS, GCS, Azure, R2, Tigris), and low-latency on all others.',
   ),
   'cost.budget.dollars': integer(
     usual['cost.budget.dollars'],
     0,
     1_000_000,
-    'US dollars a month for the write requests of this broker, at least 10; 0 is no budget. The write-ahead log is written as often as the rest allows. Full segments are never held back.',
+    "Monthly budget for this broker's write requests, in US dollars: at least 10, or 0 for no budget. The write-ahead log is written as often as the budget allows after all other writes. Full segments are never delayed.",
   ),
   'node.id': kafka<number | 'auto'>({
     ...integerOrAuto(
       0,
       int32Max,
-      'Id of this broker. Brokers with different ids share the store; one that starts with the id of another replaces it. `auto` takes a new id above 1000 at each start.',
+      "Unique broker id. Brokers with different ids share the object store. A broker that starts with another broker's id replaces that broker. `auto` picks a new id above 1000 at each startup.",
     ),
     default: 0,
     // DescribeConfigs reports the id that was chosen, never `auto`, so the type is `int`.
@@ -107,270 +107,268 @@ const processSettings = {
     1,
     1,
     64,
-    'Brokers to run on this machine, to use more cores. They get the node ids and ports from the given ones on. Limits on memory apply to each.',
+    'Number of broker processes to run on this machine, to use more CPU cores. Their node ids and ports count up from the configured ones. Memory limits apply per process.',
   ),
-  'broker.rack': kafka(text('', /^.{0,255}$/, 'at most 255 characters', 'Rack or zone of this broker, which clients are told.')),
-  'log.level': oneOf('info', ['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'], 'Least severe level that is logged.'),
-  'log.format': oneOf('auto', ['auto', 'json', 'pretty'], 'Format of the log. auto is pretty on a terminal and JSON otherwise.'),
-  'shutdown.timeout.ms': integer(25 * second, 0, hour, 'Milliseconds for an orderly stop, after which the process exits in any case.'),
+  'broker.rack': kafka(
+    text('', /^.{0,255}$/, 'at most 255 characters', 'Rack or availability zone of this broker, as reported to clients.'),
+  ),
+  'log.level': oneOf('info', ['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'], 'Minimum severity of logged messages.'),
+  'log.format': oneOf('auto', ['auto', 'json', 'pretty'], 'Log format. `auto` means pretty on a terminal and JSON otherwise.'),
+  'shutdown.timeout.ms': integer(
+    25 * second,
+    0,
+    hour,
+    'Timeout for a graceful shutdown, in milliseconds. After it, the process exits regardless.',
+  ),
 }
 
 const quotaSettings = {
-  'quota.window.num': kafka(integer(11, 1, 3600, 'Windows over which the use of a client is measured for its quotas.')),
-  'quota.window.size.seconds': kafka(integer(1, 1, 3600, 'Seconds of each of these windows.')),
+  'quota.window.num': kafka(integer(11, 1, 3600, 'Number of sample windows over which client usage is measured for quotas.')),
+  'quota.window.size.seconds': kafka(integer(1, 1, 3600, 'Length of each client quota window, in seconds.')),
   'controller.quota.window.num': kafka(
-    integer(11, 1, 3600, 'Windows for the quota on changes of partitions. A client can use the quota of all of them at once.'),
+    integer(
+      11,
+      1,
+      3600,
+      'Number of sample windows for the partition mutation quota. A client can use the quota of all windows in one burst.',
+    ),
   ),
-  'controller.quota.window.size.seconds': kafka(integer(1, 1, 3600, 'Seconds of each of these windows.')),
+  'controller.quota.window.size.seconds': kafka(integer(1, 1, 3600, 'Length of each partition mutation quota window, in seconds.')),
 }
 
 const topicSettings = {
-  'num.partitions': kafka(integer(4, 1, 100_000, 'Partitions of a topic that is created without a number of partitions (1 in Kafka).')),
+  'num.partitions': kafka(integer(4, 1, 100_000, 'Default number of partitions for new topics (1 in Kafka).')),
   'default.replication.factor': kafka(
     integer(
       1,
       1,
       16,
-      'Replication factor that clients are shown for a topic that is created without one. The object store replicates in any case.',
+      'Default replication factor for new topics. It is only reported to clients: the object store replicates the data regardless.',
     ),
   ),
   'broker.partitions.max': integer(
     200_000,
     1,
     int32Max,
-    'Most partitions of all topics together. Requests for more are refused, except for a quarter on top for authenticated users that have few. A partition in use takes about 1 KiB of memory besides its records.',
+    'Maximum number of partitions across all topics. Requests for more are rejected, but authenticated users with few partitions can use a reserve of another 25%. An active partition uses about 1 KiB of memory, excluding its records.',
   ),
-  'auto.create.topics.enable': kafka(flag(true, 'Whether a topic is created when a client asks for one that does not exist.')),
+  'auto.create.topics.enable': kafka(flag(true, 'Whether to create a topic automatically when a client requests one that does not exist.')),
   'topic.defaults': text(
     '',
     /^/,
-    'rules such as shop.* bayou.value.format=auto retention.ms=-1, separated by semicolons or line ends',
-    'Configs that are written into new topics whose names fit a pattern, unless the client sets them. Later rules have precedence.',
+    'rules such as shop.* bayou.value.format=auto retention.ms=-1, separated by semicolons or newlines',
+    'Default topic configs by topic name pattern. They are set on matching topics at creation, unless the client sets them. Later rules override earlier ones.',
   ),
   'topic.declarations': text(
     '',
     /^/,
-    'up to 10,000 topics such as orders partitions=12 retention.ms=-1, separated by semicolons or line ends; a value may be in double quotes',
-    'Topics that a broker creates when it starts. Those that exist get the declared configs and further partitions. No topic is deleted, and configs that would delete data need allow.data.loss=true.',
+    'up to 10,000 topics such as orders partitions=12 retention.ms=-1, separated by semicolons or newlines; values may be double-quoted',
+    'Topics to create at broker startup. Existing topics get the declared configs and any missing partitions. Topics are never deleted, and config changes that would delete data require allow.data.loss=true in the declaration.',
   ),
   'declarations.file': text(
     '',
     /^/,
     'the path of a YAML or JSON file',
-    'Declares topics, schemas, derived topics, quotas and ACLs. It is read again when it changes. All brokers need the same content.',
+    'File that declares topics, schemas, derived topics, quotas and ACLs. It is reloaded when it changes, and must be identical on all brokers.',
   ),
   'delete.topic.enable': kafka(flag(true, 'Whether clients can delete topics.')),
   'topic.delete.delay.ms': integerOrAuto(
     0,
     Number.MAX_SAFE_INTEGER,
-    'Milliseconds for which a deleted topic is kept, so that it can be undeleted; 0 removes it at once. `auto` is 24 hours, and 0 for a store in memory.',
+    'How long a deleted topic is retained so that it can be undeleted, in milliseconds. 0 removes it immediately. `auto` means 24 hours, or 0 for an in-memory store.',
   ),
   'min.insync.replicas': kafka(
-    integer(1, 1, int32Max, 'Shown to clients, without effect: every record is on the object store before it is acknowledged.'),
+    integer(
+      1,
+      1,
+      int32Max,
+      'Reported to clients, but has no effect: every record is written to the object store before it is acknowledged.',
+    ),
   ),
-  'message.max.bytes': kafka(integer(1_048_588, 0, int32Max, 'Largest record batch in bytes, as it is sent.')),
+  'message.max.bytes': kafka(integer(1_048_588, 0, int32Max, 'Maximum record batch size in bytes, as sent by the producer.')),
   'max.decompressed.message.bytes': kafka(
     integer(
       2_147_483_639,
       1,
       2_147_483_639,
-      'Largest record of a compressed batch, in bytes after decompression. A whole batch may expand to 64 MiB.',
+      'Maximum decompressed size of one record in a compressed batch, in bytes. A whole batch may decompress to at most 64 MiB.',
     ),
   ),
   'compression.type': kafka(
     oneOf(
       'producer',
       ['producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'],
-      'Codec of record batches. producer keeps the codec that each producer chose.',
+      'Compression codec for record batches. `producer` keeps the codec that the producer used.',
     ),
   ),
   'log.cleanup.policy': kafka(
     oneOf(
       'delete',
       ['delete', 'compact', 'compact,delete', 'delete,compact'],
-      'What happens to old records. delete removes them by age and size, compact keeps the newest record of each key.',
+      'Default cleanup policy. `delete` removes old records by age and size. `compact` keeps the latest record for each key.',
     ),
   ),
-  'log.retention.ms': kafka(long(7 * day, -1, 'Age in milliseconds at which records are deleted; -1 keeps them.')),
-  'log.retention.bytes': kafka(long(-1, -1, 'Size of a partition in bytes above which its oldest records are deleted; -1 is no limit.')),
-  'log.retention.check.interval.ms': kafka(long(5 * minute, 1, 'Milliseconds between two searches for records to delete.')),
-  'log.segment.bytes': kafka(integer(1024 * MiB, MiB, int32Max, 'Default of the topic config segment.bytes, in bytes.')),
-  'log.roll.ms': kafka(long(7 * day, 1, 'Default of the topic config segment.ms, in milliseconds.')),
-  'log.segment.delete.delay.ms': kafka(long(minute, 0, 'Default of the topic config file.delete.delay.ms, in milliseconds.')),
-  'log.cleaner.enable': kafka(flag(true, 'Whether topics with the cleanup policy compact are compacted.')),
-  'log.cleaner.backoff.ms': kafka(long(usual['log.cleaner.backoff.ms'], 1, 'Milliseconds between two searches for partitions to compact.')),
+  'log.retention.ms': kafka(long(7 * day, -1, 'How long records are retained before deletion, in milliseconds. -1 means no time limit.')),
+  'log.retention.bytes': kafka(long(-1, -1, 'Maximum partition size in bytes before the oldest records are deleted. -1 means no limit.')),
+  'log.retention.check.interval.ms': kafka(long(5 * minute, 1, 'Interval between retention checks, in milliseconds.')),
+  'log.segment.bytes': kafka(integer(1024 * MiB, MiB, int32Max, 'Default for the topic config segment.bytes, in bytes.')),
+  'log.roll.ms': kafka(long(7 * day, 1, 'Default for the topic config segment.ms, in milliseconds.')),
+  'log.segment.delete.delay.ms': kafka(long(minute, 0, 'Default for the topic config file.delete.delay.ms, in milliseconds.')),
+  'log.cleaner.enable': kafka(flag(true, 'Whether log compaction runs for topics with cleanup.policy=compact.')),
+  'log.cleaner.backoff.ms': kafka(
+    long(usual['log.cleaner.backoff.ms'], 1, 'Interval between checks for partitions to compact, in milliseconds.'),
+  ),
   'log.cleaner.dedupe.buffer.size': kafka(
     integer(
       128 * MiB,
       4 * KiB,
       4096 * MiB,
-      'Memory in bytes for the keys of one pass over a partition, about 30 bytes for each key. It is in use only during compaction.',
+      'Memory for deduplicating keys in one compaction pass over a partition, in bytes (about 30 per key). It is used only during compaction.',
     ),
   ),
   'log.cleaner.min.cleanable.ratio': kafka(
-    ratio(0.5, 'Share of the bytes of a partition that must be new since its last compaction before it is compacted again.'),
+    ratio(
+      0.5,
+      "Minimum dirty ratio: the fraction of a partition's bytes that must be new since the last compaction before it is compacted again.",
+    ),
   ),
-  'log.cleaner.min.compaction.lag.ms': kafka(long(0, 0, 'Age in milliseconds below which records are not compacted.')),
+  'log.cleaner.min.compaction.lag.ms': kafka(long(0, 0, 'Minimum time a record remains uncompacted, in milliseconds.')),
   'log.cleaner.max.compaction.lag.ms': kafka(
-    long(long64Max, 1, 'Age in milliseconds at which records are compacted, whatever log.cleaner.min.cleanable.ratio is.'),
+    long(long64Max, 1, 'Age in milliseconds at which records are compacted regardless of log.cleaner.min.cleanable.ratio.'),
   ),
   'log.cleaner.delete.retention.ms': kafka(
-    long(day, 0, 'Milliseconds for which tombstones are kept after the records that they delete are gone.'),
+    long(day, 0, 'How long tombstones are retained after compaction has removed the records they delete, in milliseconds.'),
   ),
   'log.message.timestamp.type': kafka(
     oneOf(
       'CreateTime',
       ['CreateTime', 'LogAppendTime'],
-      'Whether records have the time of the producer (CreateTime) or of the broker (LogAppendTime).',
+      'Whether record timestamps are set by the producer (CreateTime) or the broker (LogAppendTime).',
     ),
   ),
   'log.message.timestamp.before.max.ms': kafka(
-    long(long64Max, 0, "Milliseconds by which a producer's timestamp may be behind the broker's clock."),
+    long(long64Max, 0, "How far a producer's timestamp may be behind the broker's clock, in milliseconds."),
   ),
   'log.message.timestamp.after.max.ms': kafka(
-    long(hour, 0, "Milliseconds by which a producer's timestamp may be ahead of the broker's clock."),
+    long(hour, 0, "How far a producer's timestamp may be ahead of the broker's clock, in milliseconds."),
   ),
 }
 
 const clientSettings = {
-  'fetch.max.bytes': kafka(
-    integer(55 * MiB, 1024, int32Max, 'Most bytes in the response to one fetch request, whatever the client allows.'),
-  ),
+  'fetch.max.bytes': kafka(integer(55 * MiB, 1024, int32Max, 'Maximum size of a fetch response in bytes, even if the client allows more.')),
   'max.incremental.fetch.session.cache.slots': kafka(
-    integer(1000, 0, int32Max, 'Most incremental fetch sessions that are kept (KIP-227).'),
+    integer(1000, 0, int32Max, 'Maximum number of cached incremental fetch sessions (KIP-227).'),
   ),
   'producer.id.expiration.ms': kafka(
     integer(
       day,
       1,
       int32Max,
-      'Milliseconds for which the sequence numbers of an idempotent producer are remembered after its last batch; less if there are more than 500,000 producers.',
+      "How long an idempotent producer's sequence numbers are retained after its last batch, in milliseconds. They expire sooner if there are more than 500,000 producers.",
     ),
   ),
   'group.initial.rebalance.delay.ms': kafka(
-    integer(3 * second, 0, int32Max, 'Milliseconds for which the first rebalance of a group waits for more members.'),
+    integer(3 * second, 0, int32Max, "How long a group's first rebalance waits for more members to join, in milliseconds."),
   ),
   'group.min.session.timeout.ms': kafka(
-    integer(6 * second, 1, int32Max, 'Shortest session timeout in milliseconds that a member of a classic group may ask for.'),
+    integer(6 * second, 1, int32Max, 'Minimum session timeout that a classic group member may request, in milliseconds.'),
   ),
   'group.max.session.timeout.ms': kafka(
-    integer(30 * minute, 1, int32Max, 'Longest session timeout in milliseconds that a member of a classic group may ask for.'),
+    integer(30 * minute, 1, int32Max, 'Maximum session timeout that a classic group member may request, in milliseconds.'),
   ),
-  'group.max.size': kafka(integer(int32Max, 1, int32Max, 'Most members of one classic group.')),
+  'group.max.size': kafka(integer(int32Max, 1, int32Max, 'Maximum number of members in a classic group.')),
   'group.state.bytes': integer(
     256 * MiB,
     MiB,
     1024 * 1024 * MiB,
-    'Memory in bytes for groups and committed offsets, about 200 bytes for each offset. Above it new ones are refused; existing ones can be changed.',
+    'Memory limit for groups and committed offsets, in bytes (about 200 per offset). At the limit, new groups and offsets are rejected, but existing ones can be updated.',
   ),
   'group.consumer.session.timeout.ms': kafka(
-    integer(45 * second, 1, int32Max, 'Milliseconds without a heartbeat after which a member leaves a group with the consumer protocol.'),
-  ),
-  'group.consumer.min.session.timeout.ms': kafka(
     integer(
       45 * second,
       1,
       int32Max,
-      'Shortest session timeout in milliseconds that a group with the consumer protocol can be configured to have.',
+      'Session timeout for groups that use the consumer protocol, in milliseconds. A member that sends no heartbeat for this long is removed.',
     ),
   ),
+  'group.consumer.min.session.timeout.ms': kafka(
+    integer(45 * second, 1, int32Max, 'Minimum value of the group config consumer.session.timeout.ms, in milliseconds.'),
+  ),
   'group.consumer.max.session.timeout.ms': kafka(
-    integer(
-      minute,
-      1,
-      int32Max,
-      'Longest session timeout in milliseconds that a group with the consumer protocol can be configured to have.',
-    ),
+    integer(minute, 1, int32Max, 'Maximum value of the group config consumer.session.timeout.ms, in milliseconds.'),
   ),
   'group.consumer.heartbeat.interval.ms': kafka(
     integer(
       5 * second,
       1,
       int32Max,
-      'Milliseconds between two heartbeats of a member of a group with the consumer protocol. Members learn of changes with their heartbeats.',
+      'Heartbeat interval for groups that use the consumer protocol, in milliseconds. Members learn of changes through their heartbeats.',
     ),
   ),
   'group.consumer.min.heartbeat.interval.ms': kafka(
-    integer(
-      5 * second,
-      1,
-      int32Max,
-      'Shortest heartbeat interval in milliseconds that a group with the consumer protocol can be configured to have.',
-    ),
+    integer(5 * second, 1, int32Max, 'Minimum value of the group config consumer.heartbeat.interval.ms, in milliseconds.'),
   ),
   'group.consumer.max.heartbeat.interval.ms': kafka(
-    integer(
-      15 * second,
-      1,
-      int32Max,
-      'Longest heartbeat interval in milliseconds that a group with the consumer protocol can be configured to have.',
-    ),
+    integer(15 * second, 1, int32Max, 'Maximum value of the group config consumer.heartbeat.interval.ms, in milliseconds.'),
   ),
-  'group.consumer.max.size': kafka(integer(int32Max, 1, int32Max, 'Most members of one group with the consumer protocol.')),
+  'group.consumer.max.size': kafka(integer(int32Max, 1, int32Max, 'Maximum number of members in a group that uses the consumer protocol.')),
   'group.consumer.assignors': kafka(
     someOf(
       ['uniform', 'range'],
       ['uniform', 'range'],
-      'Assignors that members of the consumer protocol can choose. The first one is used if they choose none.',
+      'Server-side assignors available to groups that use the consumer protocol. The first is the default.',
     ),
   ),
   'group.consumer.migration.policy': kafka(
     oneOf(
       'bidirectional',
       ['bidirectional', 'upgrade', 'downgrade', 'disabled'],
-      'Whether a group with members can change its protocol: to the consumer protocol when such a member joins a classic group (upgrade), and back when the last such member leaves (downgrade).',
+      'Whether a non-empty group can switch protocols. `upgrade`: from classic to consumer, when a consumer-protocol member joins. `downgrade`: back to classic, when the last such member leaves. `bidirectional`: both.',
     ),
   ),
   'offsets.topic.num.partitions': kafka(
-    integer(50, 1, 10_000, 'Partitions of __consumer_offsets. It has an effect only before the topic exists.'),
+    integer(50, 1, 10_000, 'Number of partitions of __consumer_offsets. Applies only when that topic is created.'),
   ),
   'offsets.retention.minutes': kafka(
-    integer(7 * 24 * 60, 1, int32Max, 'Minutes for which committed offsets are kept after a group has lost its last member.'),
+    integer(7 * 24 * 60, 1, int32Max, 'How long committed offsets are retained after a group becomes empty, in minutes.'),
   ),
-  'offset.metadata.max.bytes': kafka(integer(4096, 0, int32Max, 'Largest metadata text of a committed offset, in bytes.')),
-  'offsets.retention.check.interval.ms': kafka(long(10 * minute, 1, 'Milliseconds between two searches for expired offsets.')),
+  'offset.metadata.max.bytes': kafka(integer(4096, 0, int32Max, 'Maximum size of the metadata string in an offset commit, in bytes.')),
+  'offsets.retention.check.interval.ms': kafka(long(10 * minute, 1, 'Interval between checks for expired offsets, in milliseconds.')),
   'group.commit.durability': oneOf(
     'durable',
     commitDurabilities,
-    'When a commit of offsets is answered: once it is in the store (durable), or at once if it moves forward (buffered). With buffered, a crash of a broker can undo the last second of commits, so that their records are read again.',
+    'When an offset commit is acknowledged. `durable`: once it is in the object store. `buffered`: immediately, if it advances the offset. With `buffered`, a broker crash can lose the last second of commits, so those records are consumed again.',
   ),
   'offsets.commit.timeout.ms': kafka(
-    integer(5 * second, 1, int32Max, 'Milliseconds for which a commit of offsets may wait for the object store.'),
+    integer(5 * second, 1, int32Max, 'How long an offset commit may wait for the object store, in milliseconds.'),
   ),
-  'offsets.load.buffer.size': kafka(
-    integer(5 * MiB, 1, int32Max, 'Bytes that are read at a time when a partition of __consumer_offsets is loaded.'),
-  ),
+  'offsets.load.buffer.size': kafka(integer(5 * MiB, 1, int32Max, 'Read batch size for loading a __consumer_offsets partition, in bytes.')),
 }
 
 const transactionSettings = {
   'transaction.state.log.num.partitions': kafka(
-    integer(50, 1, 10_000, 'Partitions of __transaction_state. It has an effect only before the topic exists.'),
+    integer(50, 1, 10_000, 'Number of partitions of __transaction_state. Applies only when that topic is created.'),
   ),
   'transaction.max.timeout.ms': kafka(
-    integer(15 * minute, 1, int32Max, 'Longest transaction timeout in milliseconds that a producer may ask for.'),
+    integer(15 * minute, 1, int32Max, 'Maximum transaction timeout that a producer may request, in milliseconds.'),
   ),
   'transaction.abort.timed.out.transaction.cleanup.interval.ms': kafka(
-    integer(
-      10 * second,
-      1,
-      int32Max,
-      'Milliseconds between two searches for transactions that are open for longer than their timeout. They are aborted.',
-    ),
+    integer(10 * second, 1, int32Max, 'Interval at which timed-out transactions are found and aborted, in milliseconds.'),
   ),
   'transactional.id.expiration.ms': kafka(
-    integer(7 * day, 1, int32Max, 'Milliseconds after which an unused transactional id is forgotten.'),
+    integer(7 * day, 1, int32Max, 'Time after which an unused transactional id expires, in milliseconds.'),
   ),
   'transaction.state.bytes': integer(
     64 * MiB,
     MiB,
     1024 * 1024 * MiB,
-    'Memory in bytes for transactional ids, about 1,000 bytes for each. Above it, ids that are not in use are forgotten before they expire.',
+    'Memory limit for transactional ids, in bytes (about 1,000 per id). Above the limit, idle ids are evicted before they expire.',
   ),
   'transaction.remove.expired.transaction.cleanup.interval.ms': kafka(
-    integer(hour, 1, int32Max, 'Milliseconds between two searches for unused transactional ids.'),
+    integer(hour, 1, int32Max, 'Interval between checks for expired transactional ids, in milliseconds.'),
   ),
   'transaction.partition.verification.enable': kafka(
-    flag(true, 'Whether a transactional write is refused if its partition is not part of an open transaction.'),
+    flag(true, 'Whether to reject a transactional write to a partition that is not part of an open transaction.'),
   ),
 }
 
@@ -379,49 +377,48 @@ const laneSettings = {
     usual['lane.linger.ms'],
     0,
     minute,
-    'Milliseconds for which a segment of the write-ahead log collects batches while another segment is being written. If none is being written, it waits only for producers that send again as soon as they are acknowledged: at most 5 ms, and not at all with 0.',
+    'How long a write-ahead log segment collects batches while another segment is being written, in milliseconds. If no write is in flight, the broker waits only for producers that send again immediately after each acknowledgement: at most 5 ms, or not at all if this is 0.',
   ),
-  'lane.inflight.max': integer(usual['lane.inflight.max'], 1, 64, 'Most segments of the write-ahead log that are written at a time.'),
+  'lane.inflight.max': integer(usual['lane.inflight.max'], 1, 64, 'Maximum number of concurrent segment writes to the write-ahead log.'),
   'lane.interval.ms': integer(
     usual['lane.interval.ms'],
     0,
     minute,
-    'Least milliseconds between the starts of two writes to the write-ahead log, on average, unless a segment is full. After a pause, writes of up to a minute are made up for without waiting. Cloud stores charge for each write; with 250 they cost at most $52 a month on S3 Standard, and producers that never pause wait up to 250 ms longer.',
+    'Minimum average interval between the starts of write-ahead log writes, in milliseconds. Full segments are not delayed. Up to a minute of idle time is saved as credit for later writes, which then do not wait. Cloud object stores charge per write: at 250, these writes cost at most $52 a month on S3 Standard, and continuously sending producers wait up to 250 ms longer.',
   ),
   'lane.resend.percent': integer(
     usual['lane.resend.percent'],
     0,
     50,
-    'Most writes to the write-ahead log in a bucket, in percent, that are sent a second time because they are slow. One that takes a second comes first.',
+    'Maximum percentage of write-ahead log writes to a bucket that are sent a second time because they are slow (hedged requests). Writes that have been pending for a second get priority.',
   ),
-  'lane.segment.bytes': integer(
-    8 * MiB,
-    64 * KiB,
-    1024 * MiB,
-    'Size in bytes at which a segment of the write-ahead log is closed and written.',
-  ),
+  'lane.segment.bytes': integer(8 * MiB, 64 * KiB, 1024 * MiB, 'Size in bytes at which a write-ahead log segment is closed and written.'),
   'lane.buffer.bytes': integer(
     64 * MiB,
     MiB,
     16 * 1024 * MiB,
-    'Bytes of accepted batches that are not yet on the object store. Above it producers wait.',
+    'Maximum bytes of accepted batches not yet written to the object store. At the limit, producers wait.',
   ),
   'lane.checkpoint.interval.ms': integer(
     usual['lane.checkpoint.interval.ms'],
     100,
     hour,
-    'Milliseconds between two checkpoints, from which a recovery starts. They are less frequent while much data waits to be flushed, so that they take at most a twentieth of the time.',
+    'Interval between write-ahead log checkpoints, where crash recovery starts, in milliseconds. With a large flush backlog the interval grows, so that checkpoints take at most 5% of the time.',
   ),
   'lane.retention.bytes': integerOrAuto(
     0,
     1024 * 1024 * MiB,
-    'Bytes of the newest segments of the write-ahead log that are kept after their records are in the tables. Consumers that are behind read them much faster than tables. `auto` is 4 GiB in a bucket and 1 GiB in a directory; 0 keeps none.',
+    'Maximum bytes of recent write-ahead log segments to retain after their records are flushed to tables. Lagging consumers read segments much faster than tables. `auto` means 4 GiB in a bucket and 1 GiB in a directory. 0 retains none.',
   ),
-  'lane.retention.ms': long(hour, second, 'Milliseconds after which a segment of the write-ahead log is not kept for consumers any more.'),
+  'lane.retention.ms': long(
+    hour,
+    second,
+    'Maximum time that a write-ahead log segment is retained for lagging consumers, in milliseconds.',
+  ),
   'journal.retention.ms': integerOrAuto(
     journalRetentionMinMs,
     7 * day,
-    'Milliseconds for which entries of the journal, which has the metadata, are kept at least. Deleting them needs journal level 4, which release f4b097e cannot read. A number raises the cluster to that level at once. `auto` is ten minutes, and raises it when a broker has seen 1,000 new entries since its start.',
+    'Minimum retention time for entries of the metadata journal, in milliseconds. Deleting entries requires journal level 4, which release f4b097e cannot read. Setting a number upgrades the cluster to that level immediately. `auto` means ten minutes, and upgrades once a broker has seen 1,000 new entries since startup.',
   ),
 }
 
@@ -430,62 +427,62 @@ const tableSettings = {
     usual['table.flush.interval.ms'],
     10,
     day,
-    'Longest time in milliseconds until new records are in their table. They are there after a second if much is produced, or little after a pause; while only a little keeps coming, the time doubles from commit to commit up to this value.',
+    'Maximum time until new records are flushed to their table, in milliseconds. Heavy traffic, or the first records after an idle period, are flushed after one second. Under steady light traffic, the interval doubles with each commit, up to this value.',
   ),
   'table.flush.bytes': integer(
     64 * MiB,
     64 * KiB,
     1024 * MiB,
-    'Bytes of new records of a topic that are committed to its table before the interval is over.',
+    'Bytes of unflushed records in a topic that trigger a table flush before table.flush.interval.ms has elapsed.',
   ),
   'table.flush.on.read': flag(
     true,
-    'Whether a topic is flushed when an SQL query or a client of the Iceberg catalog reads its table, so that the query sees all acknowledged records. If false, the table is served as it is.',
+    'Whether to flush a topic when a SQL query or an Iceberg catalog client reads its table, so that the query sees all acknowledged records. If false, it sees only records that are already flushed.',
   ),
   'table.poll.interval.ms': integer(
     1000,
     -1,
     hour,
-    'Longest time in milliseconds between two polls for rows that other programs append to the table of a topic, while a consumer waits at its end. Each poll is a GET. Unless it is set, the profiles balanced and low-cost poll a table every 30 seconds until another program has written it. -1: no polls; flushes and reads of the table still find the rows.',
+    "Maximum interval between polls for rows that external writers append to a topic's table, in milliseconds. Polls run while a consumer waits at the end of the topic, and each is one GET request. If unset, the balanced and low-cost profiles poll every 30 seconds until an external writer has written to the table. -1 disables polling; flushes and table reads still detect the rows.",
   ),
   'table.polls.per.second': integer(
     10,
     1,
     1000,
-    'Polls a second that all tables share to which no other program has committed for ten minutes. With 10 they cost at most $11 a month on S3 Standard.',
+    'Maximum polls per second, in total, for all tables without a commit from an external writer in the last ten minutes. At 10, these polls cost at most $11 a month on S3 Standard.',
   ),
-  'table.parquet.compression': oneOf('zstd', ['zstd', 'snappy', 'none'], 'Codec of the Parquet files.'),
+  'table.parquet.compression': oneOf('zstd', ['zstd', 'snappy', 'none'], 'Compression codec for Parquet files.'),
   'table.value.format': oneOf(
     'bytes',
     ['bytes', 'auto', 'json', 'schema'],
-    'Format of message values. bytes: the table has the bytes alone. auto: the fields of JSON, Avro and Protobuf are typed columns, in all rows as the newest schema reads them. json, schema: the same for JSON objects, or for values with a registered schema, but rows that are in the table keep their columns. Consumers always get the bytes that were produced. If it is not set, a topic keeps the format that it has.',
+    'How message values are stored in tables. `bytes`: raw bytes only. `auto`: JSON, Avro and Protobuf fields become typed columns, and existing rows are backfilled to match the latest schema. `json` (JSON objects) and `schema` (values with a registered schema): typed columns without backfill. Consumers always get the original bytes. If unset, each topic keeps its current format.',
   ),
   'table.key.format': oneOf(
     'bytes',
     ['bytes', 'auto', 'schema'],
-    'Format of message keys. auto: the fields of JSON, Avro and Protobuf keys are also in the column keyFields. schema: only those of new keys with a registered schema are. If it is not set, a topic keeps the format that it has.',
+    'How message keys are stored in tables. `auto`: the fields of JSON, Avro and Protobuf keys are also stored in the keyFields column. `schema`: the same, but only for new records whose key has a registered schema. If unset, each topic keeps its current format.',
   ),
   'table.value.columns.max': integer(
     200,
     1,
     1000,
-    'Most typed columns of a table, counted by their innermost fields. Further fields have no column of their own. With the format auto, the fields of a schema or of a change event get up to 4,096 columns regardless. If it is not set, a topic keeps the limit that it has.',
+    'Maximum number of typed columns per table, counting leaf fields. Additional fields get no column. With the `auto` format, fields from a schema or a CDC event get up to 4,096 columns regardless. If unset, each topic keeps its current limit.',
   ),
-  'table.worker.threads': integer(1, 1, 64, 'Threads that write and read Parquet files.'),
+  'table.worker.threads': integer(1, 1, 64, 'Number of threads that read and write Parquet files.'),
   'table.kernels.enable': flag(
     true,
-    'Whether fast WebAssembly code reads and prints typed columns. Without it, slower code gives the same bytes. If one of the brokers that a process embeds turns it off, it is off for all.',
+    'Whether to use fast WebAssembly code to convert between messages and typed columns. If false, slower code produces identical bytes. Disabling it for one embedded broker disables it for all brokers in that process.',
   ),
-  'table.compaction.enable': flag(true, 'Whether small files of a table are merged.'),
+  'table.compaction.enable': flag(true, "Whether to merge a table's small data files into larger ones."),
   'table.log.retention.ms': long(
     hour,
     10 * minute,
-    'Milliseconds for which the commits of a Delta log are kept. Queries can read the versions of a table that are this old, as far as their files are still there. If it is not set, tables in `catalog.url` have a day, and what streaming readers need is kept for up to a week. The table property delta.logRetentionDuration has precedence.',
+    'Retention time for Delta log commits, in milliseconds. Time travel queries can read table versions up to this age, if their data files still exist. If unset, tables registered in `catalog.url` use one day, and commits that streaming readers need are retained for up to a week. The table property delta.logRetentionDuration overrides this setting.',
   ),
   'table.deleted.file.retention.ms': long(
     hour,
     10 * minute,
-    'Milliseconds for which a data file is kept after a commit has removed it from its table, for example because it was merged. A query that takes longer may fail. If it is not set, tables in `catalog.url` have a day, and what streaming readers need is kept for up to a week. The table property delta.deletedFileRetentionDuration has precedence.',
+    'How long a data file is retained after a commit, such as a merge, removes it from its table, in milliseconds. Queries that run longer may fail. If unset, tables registered in `catalog.url` use one day, and files that streaming readers need are retained for up to a week. The table property delta.deletedFileRetentionDuration overrides this setting.',
   ),
 }
 
@@ -493,44 +490,44 @@ const attachSettings = {
   'attach.allow': text(
     '',
     /^[^\n]*$/,
-    'addresses of folders, separated by commas',
-    'Folders or buckets with tables of other programs that clients may attach as topics. Empty: the bucket of the store, or its folder on a disk, except for the topics of another installation.',
+    'a comma-separated list of folder paths or URLs',
+    'Folders or buckets whose external tables clients may attach as topics. If empty, the bucket or local directory of `store` is allowed, except for the topics of another Bayou cluster.',
   ),
   'attach.tables': text(
     '',
     /^([^\n,*]+\/\*(,[^\n,*]+\/\*)*)?$/,
-    'addresses of folders followed by /*, separated by commas',
-    'Every Delta table directly in these folders is attached as a topic with the name of the table. They are searched every minute, with up to one LIST for each table.',
+    'a comma-separated list of folder paths or URLs, each ending in /*',
+    'Folders whose Delta tables are attached automatically, each as a topic named after the table. Only direct subfolders are scanned, once a minute, with up to one LIST request per table.',
   ),
   'attach.match.rows.max': integer(
     10_000_000,
     1,
     250_000_000,
-    'Rows of a commit of an attached table that are compared in one pass, so that rows which were only moved keep their offsets. A commit gets at most four passes. Each of its rows takes up to 40 bytes of memory meanwhile.',
+    'Maximum number of rows compared per pass when a commit to an attached table is checked for rows that were only moved, which keep their offsets. A commit gets at most four passes. Meanwhile, each of its rows uses up to 40 bytes of memory.',
   ),
   'attach.poll.interval.ms': integer(
     250,
     10,
     hour,
-    'Longest time in milliseconds between two looks for new rows in an attached table, while a consumer waits for them. Each look is a GET; with 250 they cost at most $4 a month for each table on S3 Standard.',
+    'Maximum interval between polls for new rows in an attached table while a consumer is waiting, in milliseconds. Each poll is one GET request. At 250, polls cost at most $4 per table per month on S3 Standard.',
   ),
 }
 
 const storeSettings = {
-  'cache.bytes': integer(128 * MiB, 0, 1024 * 1024 * MiB, 'Memory in bytes for the newest record batches.'),
+  'cache.bytes': integer(128 * MiB, 0, 1024 * 1024 * MiB, 'Size of the in-memory cache for the most recent record batches, in bytes.'),
   'cold.cache.bytes': integer(
     64 * MiB,
     0,
     1024 * 1024 * MiB,
-    'Memory in bytes for records that were read back from the write-ahead log and from tables.',
+    'Size of the in-memory cache for records read back from the write-ahead log and tables, in bytes.',
   ),
   ...bucketSettings,
 }
 
 /** The settings under the headings of the reference, in its order. */
 const bySection = {
-  'The process': processSettings,
-  'Several brokers': clusterSettings,
+  General: processSettings,
+  'Multiple brokers': clusterSettings,
   HTTP: httpSettings,
   'Schema registry': schemaSettings,
   SQL: sqlSettings,
@@ -545,7 +542,7 @@ const bySection = {
   'Share groups': shareSettings,
   'Streams groups': streamsSettings,
   Transactions: transactionSettings,
-  'Lanes (the write-ahead log)': { ...laneSettings, ...laneStoreSettings },
+  'Write-ahead log (lane settings)': { ...laneSettings, ...laneStoreSettings },
   Tables: tableSettings,
   'Attached tables': attachSettings,
   Catalogs: catalogSettings,

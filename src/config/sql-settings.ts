@@ -5,15 +5,30 @@ const MiB = 1024 * 1024
 const GiB = 1024 * MiB
 
 export const sqlSettings = {
-  'sql.queries.max': integer(1, 0, 64, 'Queries that run at a time, each in a process with one thread. 16 more may wait. 0 turns SQL off.'),
-  'sql.timeout.ms': integer(30_000, 100, 3_600_000, 'Longest time in milliseconds that a query runs, and that it waits for its turn.'),
+  'sql.queries.max': integer(
+    1,
+    0,
+    64,
+    'Maximum number of concurrent SQL queries, each in its own single-threaded process. Up to 16 more are queued. 0 disables SQL.',
+  ),
+  'sql.timeout.ms': integer(
+    30_000,
+    100,
+    3_600_000,
+    'Query timeout in milliseconds. It applies separately to running and to waiting in the queue.',
+  ),
   'sql.memory.bytes': integer(
     512 * MiB,
     256 * MiB,
     1024 * GiB,
-    'Resident memory in bytes at which the process of a query is ended. Sorts, joins and aggregates spill to disk well before that.',
+    'Resident memory limit of a query process, in bytes. A process that reaches it is terminated. Sorts, joins and aggregations spill to disk well before that.',
   ),
-  'sql.scan.bytes.max': integer(GiB, 0, 1024 * GiB, 'Bytes that a query may read of its tables, into its scratch folder.'),
-  'sql.spill.bytes.max': integer(GiB, 0, 1024 * GiB, 'Bytes that a query may spill into its scratch folder.'),
-  'sql.scratch.dir': text('', /^[^\0]*$/, 'a path', 'Where queries get their scratch folders. Empty: the temporary folder of the system.'),
+  'sql.scan.bytes.max': integer(GiB, 0, 1024 * GiB, 'Maximum bytes of table data that a query may copy to its scratch directory.'),
+  'sql.spill.bytes.max': integer(GiB, 0, 1024 * GiB, 'Maximum bytes that a query may spill to its scratch directory.'),
+  'sql.scratch.dir': text(
+    '',
+    /^[^\0]*$/,
+    'a path',
+    "Parent directory of the query scratch directories. If empty, the system's temporary directory is used.",
+  ),
 }

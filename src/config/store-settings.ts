@@ -6,8 +6,8 @@ import { integer, oneOf, text } from './setting.ts'
 const advertisedEndpoint = text(
   '',
   /^(https?:\/\/[^\s@?#]{1,1000})?$/,
-  'a URL with http or https, without a password',
-  'The address under which readers of tables reach the S3 server. `bayou table`, the console and table credentials name it. Empty: the one that the brokers use.',
+  'an http or https URL without a password',
+  'S3 endpoint advertised to table readers by `bayou table`, the console and table credentials. If empty, the endpoint that the brokers use is advertised.',
 )
 
 export const bucketSettings = {
@@ -15,18 +15,18 @@ export const bucketSettings = {
     10_000,
     100,
     600_000,
-    'Milliseconds for which a request to the object store may make no progress. An upload gets more time for the bytes that socket buffers may hold.',
+    'Timeout for an object store request that makes no progress, in milliseconds. Uploads get extra time for data that may still be in socket buffers.',
   ),
   'store.connections.max': integer(
     128,
     1,
     10_000,
-    'Most connections to the object store. Heartbeats, the journal and writes to the write-ahead log can have as many of their own, and so can listings and deletions.',
+    'Maximum number of connections to the object store, per pool. Heartbeats, journal requests and write-ahead log writes share a second pool, and listings and deletions a third.',
   ),
   'store.s3.addressing': oneOf(
     'auto',
     ['auto', 'path', 'virtual'],
-    'Whether requests to S3 name the bucket in the path or in the host. auto is virtual for AWS and Tigris, and path for other servers.',
+    'S3 addressing style: path-style or virtual-hosted-style. `auto` means virtual for AWS and Tigris, and path for other servers.',
   ),
   'store.s3.advertised.endpoint': {
     ...advertisedEndpoint,
@@ -35,13 +35,13 @@ export const bucketSettings = {
   'store.s3.encryption': oneOf(
     'default',
     ['default', 'AES256', 'aws:kms', 'aws:kms:dsse'],
-    'Server-side encryption that each write to S3 asks for, for policies that demand the header. With default, the bucket decides.',
+    "Server-side encryption to request on each S3 write, for bucket policies that require the header. `default` uses the bucket's default encryption.",
   ),
   'store.s3.kms.key.id': text(
     '',
     /^[!-~]{0,1000}$/,
-    'the id or ARN of a key',
-    'The KMS key that each write to S3 names. Empty: the key that AWS manages for S3.',
+    'a key id or ARN',
+    'KMS key to request on each S3 write. If empty, the AWS managed key for S3 is used.',
   ),
 }
 
@@ -71,20 +71,25 @@ export const laneStoreSettings = {
     '',
     /^((s3|az):\/\/[a-z0-9][a-z0-9.-]+[a-z0-9](\/.*)?|gs:\/\/[a-z0-9][a-z0-9._-]+[a-z0-9](\/.*)?|file:\/\/\/.*|[./].*|[^:]*)$/,
     'a path, file:///path, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix',
-    'A store of its own for the write-ahead log, such as a bucket of S3 Express. Records are only as durable as this store until they are in their tables. Empty: `store`.',
+    'Separate object store for the write-ahead log, such as an S3 Express bucket. Until records are flushed to their tables, they are only as durable as this store. If empty, `store` is used.',
   ),
   'lane.store.endpoint': text(
     '',
     /^(https?:\/\/[^\s@?#]{1,1000})?$/,
-    'a URL with http or https, without a password',
-    'The server of a lane.store with s3://. Empty: as for `store`, from the environment.',
+    'an http or https URL without a password',
+    'S3 endpoint for an s3:// lane.store. If empty, it comes from the environment, as for `store`.',
   ),
-  'lane.store.region': text('', /^[\w-]{0,64}$/, 'the name of a region', 'The region of a lane.store with s3://. Empty: as for `store`.'),
+  'lane.store.region': text(
+    '',
+    /^[\w-]{0,64}$/,
+    'a region name',
+    'Region of an s3:// lane.store. If empty, it is determined as for `store`.',
+  ),
   'lane.store.lost': text(
     '',
     /^([0-9a-f]{32}(,[0-9a-f]{32})*)?$/,
-    'ids of 32 hexadecimal digits, separated by commas',
-    'Lane stores that are lost for good, by the ids that a refused start names. The broker starts without their records.',
+    'comma-separated ids of 32 hexadecimal digits',
+    'Ids of permanently lost write-ahead log stores (lane.store), as shown in the startup error. The broker then starts without the records in them.',
   ),
 }
 

@@ -53,7 +53,7 @@ export async function readFirstLine(input: AsyncIterable<Buffer>, bytesMax: numb
 /** Decodes UTF-8 or UTF-16, with or without a byte-order mark. Other bytes are decoded as `fallback`, or throw TextError without one. */
 export function decodeText(bytes: Buffer, fallback?: 'latin1'): string {
   const text = charactersOf(bytes, fallback)
-  if (text.includes('\0')) throw new TextError('it has zero bytes, so it is binary or mixes encodings: save it as UTF-8')
+  if (text.includes('\0')) throw new TextError('it contains NUL bytes, so it is binary or mixes encodings: save it as UTF-8')
   // Concatenated files have byte-order marks at the start of later lines too.
   return text.replaceAll(/\r\n?/g, '\n').replaceAll(/^\uFEFF+/gm, '')
 }
@@ -81,12 +81,12 @@ function charactersOf(bytes: Buffer, fallback: 'latin1' | undefined): string {
     try {
       return new TextDecoder(encoding, { fatal: true }).decode(bytes)
     } catch {
-      throw new TextError('it begins as UTF-16, but does not continue so: save it as UTF-8')
+      throw new TextError('it starts as UTF-16, but is not valid UTF-16: save it as UTF-8')
     }
   }
   if (isUtf8(bytes)) return bytes.toString()
   // A UTF-8 byte-order mark rules out the fallback encoding.
-  if (fallback === undefined || bytes.toString('hex', 0, 3) === 'efbbbf') throw new TextError('it is not text in UTF-8: save it as UTF-8')
+  if (fallback === undefined || bytes.toString('hex', 0, 3) === 'efbbbf') throw new TextError('it is not valid UTF-8: save it as UTF-8')
   return bytes.toString(fallback)
 }
 
@@ -109,5 +109,5 @@ function readAtMost(path: string, bytesMax: number): Buffer {
 }
 
 function tooLong(bytesMax: number): TextError {
-  return new TextError(`it has more than ${bytesMax % 2 ** 20 === 0 ? `${bytesMax / 2 ** 20} MiB` : `${bytesMax} bytes`}`)
+  return new TextError(`it is larger than ${bytesMax % 2 ** 20 === 0 ? `${bytesMax / 2 ** 20} MiB` : `${bytesMax} bytes`}`)
 }

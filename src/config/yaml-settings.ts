@@ -11,7 +11,7 @@ type Entry = readonly [name: string, raw: unknown]
 /** These limits are needed because aliases can expand a small file without bound. */
 const nodesMax = 100_000
 const depthMax = 32
-const needsQuotes = 'put a value in quotes if it begins with one of * & ! # % @ ` [ { | > or has ": " in it'
+const needsQuotes = 'put a value in quotes if it begins with one of * & ! # % @ ` [ { | > or contains ": "'
 
 class YamlProblem extends Error {}
 
@@ -27,12 +27,13 @@ export function yamlSettings(content: string): readonly Entry[] | string {
   if (trouble !== undefined) {
     const isOfLayout = /TAB_AS_INDENT|DUPLICATE_KEY|MULTIPLE_DOCS/.test(trouble.code)
     const what = `${trouble.code.toLowerCase().replaceAll('_', ' ')} ${place(trouble.pos[0])}`
-    return `the file is not YAML: ${what}${isOfLayout ? '' : `; ${needsQuotes}`}`
+    return `the file is not valid YAML: ${what}${isOfLayout ? '' : `; ${needsQuotes}`}`
   }
 
   let nodes = 0
   const resolved = (node: unknown, depth: number): unknown => {
-    if (++nodes > nodesMax || depth > depthMax) throw new YamlProblem(`the file has more than ${nodesMax} values or ${depthMax} levels`)
+    if (++nodes > nodesMax || depth > depthMax)
+      throw new YamlProblem(`the file has more than ${nodesMax} values or ${depthMax} nesting levels`)
     if (!yaml.isAlias(node)) return node
     const target = node.resolve(document)
     if (target === undefined) throw new YamlProblem(`the value ${place(node.range?.[0])} is an alias without an anchor; ${needsQuotes}`)
@@ -52,11 +53,11 @@ export function yamlSettings(content: string): readonly Entry[] | string {
       const at = place((pair.key as Yaml.Node | null)?.range?.[0])
       // The message does not quote an invalid key: it may hold a password that lacks its quotes, or the space after the colon.
       if (!yaml.isScalar(key) || !/^[\w.-]+$/.test(key.source ?? ''))
-        throw new YamlProblem(`there is no name of a setting ${at}; write "name: value" with a space, and ${needsQuotes}`)
+        throw new YamlProblem(`expected a setting name ${at}; write "name: value" with a space, and ${needsQuotes}`)
       const name = prefix + key.source!
       if (!yaml.isMap(value)) return [[name, rawOf(name, value, depth + 1)]]
       if (name !== 'listener.name' && declarationOf(name)?.secret === true)
-        throw new YamlProblem(`${name} ${at} must be a text, but is a map; ${needsQuotes}`)
+        throw new YamlProblem(`${name} ${at} must be a string, but is a map; ${needsQuotes}`)
       return flattened(value, `${name}.`, depth + 1)
     })
 
@@ -64,8 +65,8 @@ export function yamlSettings(content: string): readonly Entry[] | string {
   if (root === null || (yaml.isScalar(root) && root.value === null)) return []
   if (!yaml.isMap(root)) {
     return /^[\w.]+\s*=/m.test(content)
-      ? 'the file must hold a map of settings (name: value); a file with name=value must be called *.properties'
-      : 'the file must hold a map of settings'
+      ? 'the file must contain a map of settings (name: value); a file with name=value lines must be named *.properties'
+      : 'the file must contain a map of settings'
   }
   try {
     return flattened(root, '', 0)
@@ -77,6 +78,6 @@ export function yamlSettings(content: string): readonly Entry[] | string {
 
 /** Returns a hint for a value that YAML has parsed as null or as a list instead of text. The hint is empty, or begins with a semicolon. */
 export function yamlHint(raw: unknown): string {
-  if (raw === null) return `; YAML reads no value here: ${needsQuotes}`
-  return Array.isArray(raw) ? '; YAML reads a list here: write it as one text in quotes' : ''
+  if (raw === null) return `; YAML parses this as null: ${needsQuotes}`
+  return Array.isArray(raw) ? '; YAML parses this as a list: write it as one string in quotes' : ''
 }

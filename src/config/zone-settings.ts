@@ -32,7 +32,7 @@ export function parseZoneSubnets(text: string): ZoneSubnets[] | null {
 const subnets: Setting<string> = {
   schema: z.string().refine(text => text.length <= SUBNETS_LENGTH_MAX && parseZoneSubnets(text) !== null),
   default: '',
-  doc: 'The zones of clients by their addresses. The first zone that matches counts, and zone=NAME in a client id has precedence.',
+  doc: 'Maps client IP addresses to availability zones. The first matching zone applies, and zone=NAME in a client id overrides it.',
   allowed: `zones with their subnets, such as a=10.0.0.0/20,10.1.0.0/20;b=10.0.16.0/20 (at most ${SUBNETS_LENGTH_MAX} characters)`,
   type: 'string',
   format: String,
@@ -42,24 +42,24 @@ export const zoneSettings = {
   'zone.routing': oneOf(
     'auto',
     ['auto', 'on', 'off'],
-    'Whether clients are led to brokers of their own zone (broker.rack), which read the records of other zones from the store. auto is off with the profile low-latency, and otherwise on.',
+    "Whether to route clients to brokers in their own availability zone (broker.rack), which read other zones' records from the object store. `auto` means off with the low-latency profile, and on otherwise.",
   ),
   'zone.subnets': subnets,
   'zone.cache.bytes': integer(
     64 * 1024 * 1024,
     0,
     Number.MAX_SAFE_INTEGER,
-    'Bytes of memory for segments of the write-ahead logs of brokers in other zones.',
+    'Size of the in-memory cache for write-ahead log segments from brokers in other zones, in bytes.',
   ),
   'parcel.interval.ms': integerOrAuto(
     0,
     1000,
-    'Milliseconds for which this broker collects Produce requests for leaders in other zones, to hand them over through the store as one object. With 0 they go by network. auto is 250 with the profile low-cost, and otherwise 0.',
+    'How long this broker collects Produce requests for leaders in other zones into a parcel, in milliseconds. A parcel is one object that is passed through the object store. 0 forwards requests over the network. `auto` means 250 with the low-cost profile, and 0 otherwise.',
   ),
   'parcel.min.bytes': integer(
     280 * 1024,
     0,
     4 * 1024 * 1024,
-    'Least bytes of such an object. Fewer go by network, which then costs less than the requests to the store.',
+    'Minimum size of a parcel (see parcel.interval.ms), in bytes. Smaller amounts are forwarded over the network, which then costs less than the object store requests.',
   ),
 }

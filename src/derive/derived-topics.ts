@@ -37,7 +37,7 @@ export class DerivedTopics {
     const processes = new StepProcesses(config, env.clock, err => log.warn({ err }, 'a scratch folder of SQL could not be deleted'))
     const counter = (name: string, help: string): Counter => new Counter({ name, help, registers: [metrics.registry] })
     const read = counter('bayou_derived_records_total', 'Source records that derived topics have read and committed')
-    const failures = counter('bayou_derived_failed_records_total', 'Source records that derived topics have listed as failed')
+    const failures = counter('bayou_derived_failed_records_total', 'Source records that derived topics have skipped and logged as failed')
     const counted = (records: number, failed: number): void => {
       read.inc(records)
       failures.inc(failed)

@@ -18,12 +18,12 @@ export class LinkMetrics {
       ...common,
       labelNames: ['link', 'replica'],
       name: 'bayou_link_copied_bytes_total',
-      help: 'Bytes of batches copied from the source, from leaders and from followers.',
+      help: 'Bytes of record batches copied from the source cluster, by replica type (leader or follower).',
     })
     this.forwardedBytes = new Counter({
       ...common,
       name: 'bayou_link_forwarded_bytes_total',
-      help: 'Bytes of batches that the source has accepted from producers of this broker.',
+      help: 'Bytes of record batches that this broker forwarded from producers and that the source cluster accepted.',
     })
     const gauge = (name: string, help: string, valueOf: (report: LinkReport, link: string) => number | null): void => {
       const made: Gauge = new Gauge({
@@ -41,31 +41,37 @@ export class LinkMetrics {
     }
     gauge(
       'bayou_link_lag_offsets',
-      'Offsets by which the mirrors of this broker are behind their source, as last heard.',
+      "Number of offsets by which this broker's mirror topics lag behind the last known end offsets of their source.",
       ({ partitions }) => partitions.reduce((sum, { end, sourceEnd }) => sum + Math.max(0, (sourceEnd ?? end) - end), 0),
     )
     const mirrorsOf = (link: string): LinkedTopic[] => topicsOfLink(journal.state, link).filter(isMirror)
-    gauge('bayou_link_problems', 'Partitions, topics and rounds of a link that fail at present.', ({ partitions, sync }, link) => {
-      const problems = [
-        ...partitions.map(({ problem }) => problem),
-        sync?.problem ?? null,
-        sync?.groupsProblem ?? null,
-        sync?.schemas?.problem ?? null,
-        ...(sync === null ? [] : mirrorsOf(link).map(({ name, mirror }) => doubtOf(name, mirror))),
-      ]
-      return problems.filter(problem => problem !== null).length + (sync?.topicProblems.length ?? 0)
-    })
-    gauge('bayou_link_paused_topics', 'Mirrors that get no records, because their link is paused. On the coordinator.', ({ sync }, link) =>
-      sync === null ? null : journal.state.links.get(link)?.paused === true ? mirrorsOf(link).length : 0,
+    gauge(
+      'bayou_link_problems',
+      'Partitions, topics and synchronization tasks of a link that are currently failing.',
+      ({ partitions, sync }, link) => {
+        const problems = [
+          ...partitions.map(({ problem }) => problem),
+          sync?.problem ?? null,
+          sync?.groupsProblem ?? null,
+          sync?.schemas?.problem ?? null,
+          ...(sync === null ? [] : mirrorsOf(link).map(({ name, mirror }) => doubtOf(name, mirror))),
+        ]
+        return problems.filter(problem => problem !== null).length + (sync?.topicProblems.length ?? 0)
+      },
+    )
+    gauge(
+      'bayou_link_paused_topics',
+      'Mirror topics that receive no records because their link is paused. Only the first coordinator reports it.',
+      ({ sync }, link) => (sync === null ? null : journal.state.links.get(link)?.paused === true ? mirrorsOf(link).length : 0),
     )
     gauge(
       'bayou_link_stopped_topics',
-      'Mirrors that have stopped, because copying on would leave a gap. On the coordinator.',
+      'Mirror topics that stopped because continuing would leave a gap. Only the first coordinator reports it.',
       ({ sync }, link) => (sync === null ? null : mirrorsOf(link).filter(({ mirror }) => mirror.state === 'stopped').length),
     )
     gauge(
       'bayou_link_left_behind_offsets',
-      'Offsets that the sources of promoted topics have beyond those that were copied. On the coordinator.',
+      'Number of offsets in the sources of promoted topics that were never copied. Only the first coordinator reports it.',
       ({ sync }) => (sync === null ? null : sync.leftBehind.reduce((sum, [, offsets]) => sum + offsets, 0)),
     )
   }

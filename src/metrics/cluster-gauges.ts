@@ -38,7 +38,7 @@ export function watchClusterGauges(metrics: Metrics, engine: StorageEngine, jour
   })
   const duties: Gauge<'kind' | 'state'> = new Gauge({
     name: 'bayou_duties',
-    help: 'Duties of the first coordinator, and splits, joins and declarations that are held up',
+    help: 'Cluster-wide background tasks (duties), and blocked topic splits, joins and declarations, by kind and state',
     labelNames: ['kind', 'state'],
     registers: [metrics.registry],
     collect() {

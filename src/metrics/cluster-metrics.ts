@@ -14,16 +14,31 @@ export class ClusterMetrics {
   readonly #forwardRefusals: Counter
 
   constructor(make: Instruments) {
-    this.#moves = make.counter('bayou_cluster_moves_total', 'Topics that this broker has given to others', ['reason'])
+    this.#moves = make.counter('bayou_cluster_moves_total', 'Topics whose leadership this broker moved to another broker, by reason', [
+      'reason',
+    ])
     this.#takeOvers = make.counter(
       'bayou_cluster_takeovers_total',
-      'Brokers that this one has fenced because they had crashed or had no heartbeat',
+      'Brokers that this broker fenced because they crashed or stopped sending heartbeats',
     )
-    this.#peerFailures = make.counter('bayou_cluster_request_failures_total', 'Requests to other brokers without a response', ['api'])
-    this.#forwarded = make.tallied('bayou_front_requests_total', 'Requests that were passed on to another broker and answered', ['api'])
-    this.#forwardedBytes = make.tallied('bayou_front_bytes_total', 'Bytes of these requests and of their answers', ['api', 'direction'])
-    this.#forwardRepeats = make.counter('bayou_front_repeats_total', 'Times that requests were held because their leader was away')
-    this.#forwardRefusals = make.counter('bayou_front_refusals_total', 'Requests that were refused because their leader is too slow')
+    this.#peerFailures = make.counter('bayou_cluster_request_failures_total', 'Requests to other brokers that got no response', ['api'])
+    this.#forwarded = make.tallied(
+      'bayou_front_requests_total',
+      'Client requests that were forwarded to another broker and got a response',
+      ['api'],
+    )
+    this.#forwardedBytes = make.tallied('bayou_front_bytes_total', 'Bytes of forwarded client requests and their responses', [
+      'api',
+      'direction',
+    ])
+    this.#forwardRepeats = make.counter(
+      'bayou_front_repeats_total',
+      'Times that forwarded requests were held for a retry because the leader was unavailable',
+    )
+    this.#forwardRefusals = make.counter(
+      'bayou_front_refusals_total',
+      'Client requests rejected instead of forwarded because the leader was too slow',
+    )
   }
 
   bundlesMoved(reason: string, bundles: number): void {

@@ -15,12 +15,12 @@ export class CoordinatorMetrics {
   readonly #transactions: Counter
 
   constructor(make: Instruments) {
-    this.#rebalances = make.counter('bayou_group_rebalances_total', 'Rebalances of consumer groups that were completed')
-    this.#offsetCommits = make.counter('bayou_group_offset_commits_total', 'Offsets committed, one for each partition')
+    this.#rebalances = make.counter('bayou_group_rebalances_total', 'Completed consumer group rebalances')
+    this.#offsetCommits = make.counter('bayou_group_offset_commits_total', 'Committed offsets, counted once per partition in each commit')
     this.#offsetExpirations = make.counter('bayou_group_offset_expirations_total', 'Committed offsets that expired')
     this.#groupLoadSeconds = make.histogram('bayou_group_load_seconds', 'Time to load one partition of __consumer_offsets', flushSeconds)
-    this.#shareRecords = make.counter('bayou_share_records_total', 'Records of share groups by what happened to them', ['event'])
-    this.#transactions = make.counter('bayou_transactions_total', 'Transactions by how they ended', ['end'])
+    this.#shareRecords = make.counter('bayou_share_records_total', 'Share group records, by delivery event', ['event'])
+    this.#transactions = make.counter('bayou_transactions_total', 'Completed transactions, by outcome', ['end'])
   }
 
   readonly groups: Required<GroupMetrics> = {

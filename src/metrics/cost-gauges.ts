@@ -12,7 +12,8 @@ export function watchCostGauges({ registry }: Metrics, config: Config, { main, l
   const name = budgetMetric
   // A broker that has restarted within its process, to serve reads, reuses the registry, which may already have this gauge.
   registry.removeSingleMetric(name)
-  const help = 'US dollars a month that the writes of this broker may cost; 0 without a budget. The labels name the prices of its stores.'
+  const help =
+    "Monthly budget for this broker's write requests in US dollars, or 0 if there is none. The store labels identify the price lists in use."
   const labels = { profile: config.profile, store: main?.prices.name ?? 'none', lane_store: lane?.prices.name ?? 'none' }
   const collect = (): void => gauge.set(labels, budget?.dollars ?? 0)
   const gauge: Gauge = new Gauge({ name, help, labelNames: Object.keys(labels), registers: [registry], collect })
@@ -23,7 +24,7 @@ export function watchHeldBack({ registry }: Metrics, ...sources: Pick<WaitingCli
   registry.removeSingleMetric(name)
   const gauge: Gauge<'client' | 'host' | 'role' | 'remedy'> = new Gauge({
     name,
-    help: 'Rate of a producer or consumer that is held back by waiting for its acknowledgements or commits, by client id, address and what would lift the limit',
+    help: 'Records per second of a producer or consumer whose throughput is limited by waiting for acknowledgements or offset commits, by client id, address and suggested remedy',
     labelNames: ['client', 'host', 'role', 'remedy'],
     registers: [registry],
     collect() {

@@ -19,15 +19,19 @@ export function watchGroupLag(registry: Registry, lags: GroupLags): void {
   const metrics = {
     records: gauge(
       'bayou_group_lag_records',
-      'Records of a topic that a group has not committed or acknowledged; only its coordinator has this metric',
+      'Consumer lag: records in a topic that a group has not committed or acknowledged. Only the group coordinator reports it',
     ),
-    seconds: gauge('bayou_group_lag_seconds', 'Age of the next record of a group, in the partition where it is oldest'),
+    seconds: gauge('bayou_group_lag_seconds', "Age of a group's oldest unconsumed record in a topic, across all partitions"),
     unmeasured: gauge('bayou_group_lag_unmeasured_partitions', 'Partitions whose lag in seconds is missing or outdated'),
-    ratio: gauge('bayou_group_lag_retention_ratio', 'The lag in seconds as a part of retention.ms'),
-    cause: gauge('bayou_group_lag_cause', '1 for the reason why a group is behind', ['group', 'topic', 'cause']),
-    members: gauge('bayou_group_members', 'Members of a group', ['group']),
-    active: gauge('bayou_group_active', '1 if a group has had a member or a commit in the last five minutes', ['group']),
-    omitted: gauge('bayou_group_lag_omitted', 'Pairs of group and topic that have no series of their own', ['state']),
+    ratio: gauge('bayou_group_lag_retention_ratio', "Consumer lag in time, as a fraction of the topic's retention.ms"),
+    cause: gauge('bayou_group_lag_cause', 'Always 1. The cause label says why the group is lagging', ['group', 'topic', 'cause']),
+    members: gauge('bayou_group_members', 'Number of members in a group', ['group']),
+    active: gauge('bayou_group_active', '1 if a group had a member or an offset commit in the last five minutes, else 0', ['group']),
+    omitted: gauge(
+      'bayou_group_lag_omitted',
+      'Group and topic pairs that have no lag series of their own and are aggregated under (other)',
+      ['state'],
+    ),
     deleted: new Counter({ ...common, name: 'bayou_group_deleted_unread_records_total', help: 'Records deleted before a group read them' }),
   }
 

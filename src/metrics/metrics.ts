@@ -30,8 +30,14 @@ export class Metrics {
   readonly clients = new ClientUsage()
   readonly topics = new TopicTraffic(this.registry)
   readonly zones = new ZoneTraffic(this.registry)
-  readonly #reads = this.#make.tallied('bayou_reads_total', 'Reads of record batches by where they came from', ['source'])
-  readonly #readBytes = this.#make.tallied('bayou_read_bytes_total', 'Bytes of record batches by where they came from', ['source'])
+  readonly #reads = this.#make.tallied('bayou_reads_total', 'Record batch reads, by source: memory, lane (write-ahead log) or table', [
+    'source',
+  ])
+  readonly #readBytes = this.#make.tallied(
+    'bayou_read_bytes_total',
+    'Bytes of record batches read, by source: memory, lane (write-ahead log) or table',
+    ['source'],
+  )
   readonly #readsBy: Readonly<Record<ReadSource, { readonly reads: Tally; readonly bytes: Tally }>> = {
     memory: { reads: this.#reads.labels('memory'), bytes: this.#readBytes.labels('memory') },
     lane: { reads: this.#reads.labels('lane'), bytes: this.#readBytes.labels('lane') },

@@ -15,7 +15,7 @@ function processRegistry(): Registry {
   collectDefaultMetrics({ register: registry })
   const busy: Counter = new Counter({
     name: 'bayou_main_thread_busy_seconds_total',
-    help: 'Time for which the main thread did not wait for events',
+    help: 'Time that the main thread spent busy rather than waiting for events',
     registers: [registry],
     collect(): void {
       busy.reset()
@@ -24,7 +24,7 @@ function processRegistry(): Registry {
   })
   const dropped: Counter = new Counter({
     name: 'bayou_log_lines_dropped_total',
-    help: 'Lines of the log that were dropped, because the standard output failed or was not read',
+    help: 'Log lines dropped because standard output failed or was not being read',
     registers: [registry],
     collect(): void {
       dropped.reset()

@@ -13,11 +13,11 @@ export class PushedMetrics {
   readonly #clientSeries = new Map<string, readonly [client: string, name: string, attributes: string]>()
 
   constructor(make: Instruments) {
-    this.#clientMetric = make.gauge('bayou_client_metric', 'What clients pushed last (KIP-714), by client id, name and attributes', [
-      'client',
-      'name',
-      'attributes',
-    ])
+    this.#clientMetric = make.gauge(
+      'bayou_client_metric',
+      'Latest metric values pushed by clients (KIP-714), by client id, name and attributes',
+      ['client', 'name', 'attributes'],
+    )
   }
 
   /** Sets the metrics that a client has pushed. */

@@ -28,18 +28,28 @@ export class ServerMetrics implements RequestObserver, ConnectionObserver {
   readonly #apis = new Map<string, ApiMetrics>()
 
   constructor(make: Instruments) {
-    this.#requests = make.tallied('bayou_requests_total', 'Requests answered, by API and first error', ['api', 'error'])
-    this.#requestSeconds = make.histogram('bayou_request_seconds', 'From a whole request to its answer', requestSeconds, ['api'])
-    this.#requestBytes = make.tallied('bayou_request_bytes_total', 'Bytes of requests', ['api'])
-    this.#responseBytes = make.tallied('bayou_response_bytes_total', 'Bytes of answers', ['api'])
+    this.#requests = make.tallied('bayou_requests_total', 'Completed requests, by API and first error code', ['api', 'error'])
+    this.#requestSeconds = make.histogram(
+      'bayou_request_seconds',
+      'Request latency, from receiving the complete request to the response',
+      requestSeconds,
+      ['api'],
+    )
+    this.#requestBytes = make.tallied('bayou_request_bytes_total', 'Request bytes received', ['api'])
+    this.#responseBytes = make.tallied('bayou_response_bytes_total', 'Response bytes sent', ['api'])
     this.#throttledRequests = make.counter('bayou_throttled_requests_total', 'Requests that exceeded a quota', ['api'])
-    this.#throttledSeconds = make.counter('bayou_throttle_seconds_total', 'Time for which clients had to pause because of quotas', ['api'])
+    this.#throttledSeconds = make.counter('bayou_throttle_seconds_total', 'Time that clients were throttled by quotas', ['api'])
     this.#connections = make.gauge('bayou_connections', 'Open client connections')
-    this.#authentications = make.counter('bayou_authentications_total', 'Authentications with SASL', ['mechanism', 'result'])
-    this.#connectionsRefused = make.counter('bayou_connections_refused_total', 'Connections closed as they arrived', ['reason'])
+    this.#authentications = make.counter('bayou_authentications_total', 'SASL authentication attempts, by mechanism and result', [
+      'mechanism',
+      'result',
+    ])
+    this.#connectionsRefused = make.counter('bayou_connections_refused_total', 'Incoming connections that were rejected, by reason', [
+      'reason',
+    ])
     this.#certificateExpiry = make.gauge(
       'bayou_certificate_expiry_timestamp_seconds',
-      'Unix time at which the first certificate of a port with TLS expires',
+      "Earliest expiry time among a TLS listener's certificates, in Unix seconds",
       ['listener'],
     )
   }

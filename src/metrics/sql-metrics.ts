@@ -8,8 +8,8 @@ export class SqlMetrics {
   readonly #sqlScanBytes: Counter
 
   constructor(make: Instruments) {
-    this.#sqlJobs = make.counter('bayou_sql_queries_total', 'SQL queries by how they ended', ['outcome'])
-    this.#sqlSeconds = make.counter('bayou_sql_seconds_total', 'Time for which SQL queries ran')
+    this.#sqlJobs = make.counter('bayou_sql_queries_total', 'SQL queries, by outcome', ['outcome'])
+    this.#sqlSeconds = make.counter('bayou_sql_seconds_total', 'Total execution time of SQL queries')
     this.#sqlScanBytes = make.counter('bayou_sql_scan_bytes_total', 'Bytes of data files that were copied for SQL queries')
   }
 

@@ -16,13 +16,13 @@ export class StoreMetrics implements LaneObserver {
   readonly #storeBytes: Counter
 
   constructor(make: Instruments) {
-    this.#laneSegments = make.counter('bayou_lane_segments_total', 'Write-ahead segments that became durable')
-    this.#laneBytes = make.counter('bayou_lane_bytes_total', 'Bytes of write-ahead segments')
-    this.#laneBatches = make.counter('bayou_lane_batches_total', 'Record batches in write-ahead segments')
-    this.#laneRetries = make.counter('bayou_lane_retries_total', 'Writes of segments that were tried again')
-    this.#laneSeconds = make.histogram('bayou_lane_put_seconds', 'Time to write one segment', storeSeconds)
+    this.#laneSegments = make.counter('bayou_lane_segments_total', 'Write-ahead log segments durably written')
+    this.#laneBytes = make.counter('bayou_lane_bytes_total', 'Bytes written to the write-ahead log')
+    this.#laneBatches = make.counter('bayou_lane_batches_total', 'Record batches written to the write-ahead log')
+    this.#laneRetries = make.counter('bayou_lane_retries_total', 'Retries of write-ahead log segment writes')
+    this.#laneSeconds = make.histogram('bayou_lane_put_seconds', 'Time to write one write-ahead log segment', storeSeconds)
     this.#storeOperations = make.counter('bayou_store_operations_total', 'Requests to the object store', ['cause', 'operation', 'outcome'])
-    this.#storeSeconds = make.histogram('bayou_store_seconds', 'Time of requests to the object store', storeSeconds, ['operation'])
+    this.#storeSeconds = make.histogram('bayou_store_seconds', 'Latency of object store requests', storeSeconds, ['operation'])
     this.#storeBytes = make.counter('bayou_store_bytes_total', 'Bytes sent to and received from the object store', ['cause', 'operation'])
   }
 

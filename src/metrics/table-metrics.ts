@@ -19,22 +19,31 @@ export class TableMetrics {
   readonly #maintenance: Counter
 
   constructor(make: Instruments) {
-    this.#flushes = make.counter('bayou_flushes_total', 'Commits of records to tables')
+    this.#flushes = make.counter('bayou_flushes_total', 'Table flushes (commits of records to a table)')
     this.#flushRows = make.counter('bayou_flush_records_total', 'Records committed to tables')
     this.#flushBytes = make.counter('bayou_flush_bytes_total', 'Bytes of data files committed to tables')
-    this.#flushSeconds = make.histogram('bayou_flush_seconds', 'Time of one flush of a topic', flushSeconds)
-    this.#valuesAsBytes = make.counter('bayou_values_whole_total', 'Messages of topics with typed columns that are in `value` as a whole', [
-      'reason',
-    ])
-    this.#appendedRows = make.counter('bayou_appended_rows_total', 'Rows of other programs that have become records')
-    this.#appendedHeld = make.counter('bayou_appended_held_seconds_total', 'Time for which consumers waited for such rows to get offsets')
-    this.#appendedRefused = make.counter('bayou_appended_files_refused_total', 'Files of other programs whose rows cannot become records')
-    this.#flushTrouble = make.counter('bayou_flush_failures_total', 'Flushes that failed and are tried again')
-    this.#quarantined = make.counter('bayou_quarantined_batches_total', 'Batches that are damaged and not in their table')
-    this.#maintenance = make.counter('bayou_table_maintenance_total', 'Jobs that changed a table or its files, or failed', [
-      'job',
-      'outcome',
-    ])
+    this.#flushSeconds = make.histogram('bayou_flush_seconds', 'Time to flush a topic to its table', flushSeconds)
+    this.#valuesAsBytes = make.counter(
+      'bayou_values_whole_total',
+      'Messages in topics with typed columns that were stored as raw bytes in the `value` column, by reason',
+      ['reason'],
+    )
+    this.#appendedRows = make.counter('bayou_appended_rows_total', 'Rows appended to tables by external writers that became records')
+    this.#appendedHeld = make.counter(
+      'bayou_appended_held_seconds_total',
+      'Time that consumers waited for offsets to be assigned to rows appended by external writers',
+    )
+    this.#appendedRefused = make.counter(
+      'bayou_appended_files_refused_total',
+      'Files appended by external writers whose rows cannot be converted to records',
+    )
+    this.#flushTrouble = make.counter('bayou_flush_failures_total', 'Failed table flushes, which are retried')
+    this.#quarantined = make.counter('bayou_quarantined_batches_total', 'Corrupt record batches that were left out of their table')
+    this.#maintenance = make.counter(
+      'bayou_table_maintenance_total',
+      'Table maintenance jobs that changed a table or its files, or that failed',
+      ['job', 'outcome'],
+    )
     for (const reason of asBytesReasons) this.#valuesAsBytes.inc({ reason }, 0)
   }
 

@@ -30,9 +30,9 @@ export class TopicTraffic {
     const counter = (name: string, help: string): TalliedCounter =>
       new TalliedCounter(name, help, ['topic'], registry, () => this.#rankIfDue())
     this.#counters = {
-      producedBytes: counter('bayou_produced_bytes_total', 'Bytes of record batches from producers'),
-      producedRecords: counter('bayou_produced_records_total', 'Records from producers'),
-      fetchedBytes: counter('bayou_fetched_bytes_total', 'Bytes of record batches to consumers'),
+      producedBytes: counter('bayou_produced_bytes_total', 'Bytes of record batches received from producers'),
+      producedRecords: counter('bayou_produced_records_total', 'Records received from producers'),
+      fetchedBytes: counter('bayou_fetched_bytes_total', 'Bytes of record batches sent to consumers'),
     }
   }
 

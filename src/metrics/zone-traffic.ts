@@ -13,21 +13,31 @@ export class ZoneTraffic {
   readonly #parcelled: Counter
 
   constructor(registry: Registry) {
-    const bytes = new TalliedCounter('bayou_zone_bytes_total', 'Bytes to and from brokers and clients in other zones', ['peer'], registry)
-    const reads = new TalliedCounter('bayou_zone_read_bytes_total', 'Bytes of records of other zones from the store', [], registry)
+    const bytes = new TalliedCounter(
+      'bayou_zone_bytes_total',
+      'Bytes sent to and received from brokers and clients in other availability zones',
+      ['peer'],
+      registry,
+    )
+    const reads = new TalliedCounter(
+      'bayou_zone_read_bytes_total',
+      'Bytes of records read from the object store instead of from a leader in another availability zone',
+      [],
+      registry,
+    )
     const [broker, client, read] = [bytes.labels('broker'), bytes.labels('client'), reads.labels()]
     this.withBroker = count => broker.add(count)
     this.withClient = count => client.add(count)
     this.read = count => read.add(count)
     this.#failures = new Counter({
       name: 'bayou_zone_read_failures_total',
-      help: 'Reads of such records that failed, so that their leader was asked for the bytes',
+      help: "Failed object store reads of another zone's records, which were then requested from the leader instead",
       labelNames: ['reason'],
       registers: [registry],
     })
     this.#parcelled = new Counter({
       name: 'bayou_parcel_bytes_total',
-      help: 'Bytes of Produce requests that were collected for leaders in other zones',
+      help: 'Bytes of Produce requests collected into parcels (objects passed through the object store) for leaders in other zones, by outcome',
       labelNames: ['outcome'],
       registers: [registry],
     })

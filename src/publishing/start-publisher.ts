@@ -11,7 +11,11 @@ import type { PublisherParts } from './publisher.ts'
 export function startPublisher(broker: Broker, reader: PublisherParts['reader'], signal: AbortSignal): void {
   const { config, env, engine, journal, clusterId } = broker
   const registers = [broker.metrics.registry]
-  const failures = new Counter({ name: 'bayou_catalog_failures_total', help: 'Failed attempts to update the catalog', registers })
+  const failures = new Counter({
+    name: 'bayou_catalog_failures_total',
+    help: 'Failed attempts to update the external catalog (catalog.url)',
+    registers,
+  })
   const publisher = new Publisher({
     engine,
     journal,
@@ -25,7 +29,7 @@ export function startPublisher(broker: Broker, reader: PublisherParts['reader'],
   })
   const pending: Gauge = new Gauge({
     name: 'bayou_catalog_entries_pending',
-    help: 'Entries of the catalog that may differ from their tables',
+    help: 'Entries in the external catalog (catalog.url) that may be out of sync with their tables',
     registers,
     collect: () => pending.set(publisher.pending),
   })

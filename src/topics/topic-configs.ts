@@ -52,10 +52,10 @@ export interface TopicConfigDefinition {
   readonly attaches?: true
 }
 
-const DURABLE = 'every record is on the object store before it is acknowledged, whatever the value.'
-const FOLLOWERS = 'there are no followers; the object store replicates.'
-const INDEX_FILES = 'tables have statistics instead of index files.'
-const TIERS = 'all records are on the object store.'
+const DURABLE = 'every record is written to the object store before it is acknowledged.'
+const FOLLOWERS = 'there are no follower replicas; the object store replicates the data.'
+const INDEX_FILES = 'tables use statistics instead of index files.'
+const TIERS = 'all records are already in the object store.'
 
 export const topicConfigs: readonly TopicConfigDefinition[] = [
   {
@@ -64,44 +64,44 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     setting: 'log.cleanup.policy',
     check: listOf(['compact', 'delete']),
     documentation:
-      'What happens to old records. delete: they are deleted by age and size. compact: the newest record of each key stays; every record needs a key.',
+      'Cleanup policy. `delete` removes old records by age and size. `compact` keeps the latest record for each key, and requires every record to have a key.',
   },
   {
     name: 'compression.gzip.level',
     type: 'int',
     default: '-1',
     check: gzipLevel,
-    documentation: 'Level of gzip where compression.type is gzip, from 1 to 9; -1 is the default of the library.',
+    documentation: 'Compression level if compression.type is gzip, from 1 to 9. -1 uses the library default.',
   },
-  withoutEffect('compression.lz4.level', 'int', '9', int(1, 17), 'batches are compressed with one level of lz4.'),
+  withoutEffect('compression.lz4.level', 'int', '9', int(1, 17), 'lz4 compression uses a fixed level.'),
   {
     name: 'compression.type',
     type: 'string',
     setting: 'compression.type',
     check: oneOf(['uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer']),
     documentation:
-      'Codec of record batches. producer keeps what producers chose. With any other value the broker compresses batches that have another codec again, which costs processor time.',
+      'Compression codec for record batches. `producer` keeps the codec that the producer used. With any other value, the broker recompresses batches that use a different codec, which costs CPU time.',
   },
   {
     name: 'compression.zstd.level',
     type: 'int',
     default: '3',
     check: int(-131_072, 22),
-    documentation: 'Level of zstd where compression.type is zstd.',
+    documentation: 'Compression level if compression.type is zstd.',
   },
   {
     name: 'delete.retention.ms',
     type: 'long',
     setting: 'log.cleaner.delete.retention.ms',
     check: long(0n),
-    documentation: 'Milliseconds for which a compacted topic keeps tombstones after the records that they delete are gone.',
+    documentation: 'How long tombstones are retained after compaction has removed the records they delete, in milliseconds.',
   },
   {
     name: 'errors.deadletterqueue.group.enable',
     type: 'boolean',
     default: 'false',
     check: flag,
-    documentation: 'Whether share groups may use the topic for their dead letters.',
+    documentation: 'Whether share groups may use this topic as a dead-letter queue.',
   },
   {
     name: 'file.delete.delay.ms',
@@ -109,7 +109,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     setting: 'log.segment.delete.delay.ms',
     check: long(0n),
     documentation:
-      'Milliseconds for which a data file is kept after it has left the table, if longer than table.deleted.file.retention.ms: queries may still read it. If a topic sets it above topic.delete.delay.ms, it is also kept for so long after its deletion.',
+      'How long a data file is retained for queries after its removal from the table, in milliseconds. Applies only if longer than table.deleted.file.retention.ms. If set on the topic and longer than topic.delete.delay.ms, it is also how long the topic is retained after deletion.',
   },
   withoutEffect('flush.messages', 'long', '9223372036854775807', long(1n), DURABLE),
   withoutEffect('flush.ms', 'long', '9223372036854775807', long(0n), DURABLE),
@@ -123,7 +123,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     type: 'long',
     setting: 'log.cleaner.max.compaction.lag.ms',
     check: long(1n),
-    documentation: 'Age in milliseconds at which records in the table are compacted, whatever min.cleanable.dirty.ratio is.',
+    documentation: 'Age in milliseconds at which records in the table are compacted regardless of min.cleanable.dirty.ratio.',
   },
   {
     name: 'max.decompressed.message.bytes',
@@ -131,14 +131,14 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     setting: 'max.decompressed.message.bytes',
     check: int(1, 2_147_483_639),
     documentation:
-      'Largest record that the topic accepts in a compressed batch, in bytes after decompression. Records that are already stored are not affected.',
+      'Maximum decompressed size of one record in a compressed batch, in bytes. Records that are already stored are not affected.',
   },
   {
     name: 'max.message.bytes',
     type: 'int',
     setting: 'message.max.bytes',
     check: int(0),
-    documentation: 'Largest record batch that the topic accepts, in bytes as it is sent.',
+    documentation: 'Maximum record batch size in bytes, as sent by the producer.',
   },
   {
     name: 'message.downconversion.enable',
@@ -146,11 +146,11 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     default: 'true',
     check: flag,
     documentation:
-      'Whether consumers that need the message formats from before Kafka 0.11 are served. If not, they get UNSUPPORTED_VERSION.',
+      'Whether to down-convert messages for consumers that need a format older than Kafka 0.11. If false, they get UNSUPPORTED_VERSION.',
     removedInKafka4: true,
   },
   {
-    ...withoutEffect('message.format.version', 'string', '3.0-IV1', () => null, 'records are kept in the format of Kafka 0.11 and later.'),
+    ...withoutEffect('message.format.version', 'string', '3.0-IV1', () => null, 'records always use the format of Kafka 0.11 and later.'),
     removedInKafka4: true,
   },
   {
@@ -158,21 +158,21 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     type: 'long',
     setting: 'log.message.timestamp.after.max.ms',
     check: long(0n),
-    documentation: "Milliseconds by which a producer's timestamp may be ahead of the broker's clock. Only with CreateTime.",
+    documentation: "How far a producer's timestamp may be ahead of the broker's clock, in milliseconds. Applies only to CreateTime.",
   },
   {
     name: 'message.timestamp.before.max.ms',
     type: 'long',
     setting: 'log.message.timestamp.before.max.ms',
     check: long(0n),
-    documentation: "Milliseconds by which a producer's timestamp may be behind the broker's clock. Only with CreateTime.",
+    documentation: "How far a producer's timestamp may be behind the broker's clock, in milliseconds. Applies only to CreateTime.",
   },
   {
     name: 'message.timestamp.difference.max.ms',
     type: 'long',
     default: '9223372036854775807',
     check: long(0n),
-    documentation: 'Stands for message.timestamp.before.max.ms and message.timestamp.after.max.ms where these are not set.',
+    documentation: 'Fallback for message.timestamp.before.max.ms and message.timestamp.after.max.ms if they are not set.',
     removedInKafka4: true,
   },
   {
@@ -180,7 +180,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     type: 'string',
     setting: 'log.message.timestamp.type',
     check: oneOf(['CreateTime', 'LogAppendTime']),
-    documentation: 'Whether records have the time of the producer (CreateTime) or of the broker (LogAppendTime).',
+    documentation: 'Whether record timestamps are set by the producer (CreateTime) or the broker (LogAppendTime).',
   },
   {
     name: 'min.cleanable.dirty.ratio',
@@ -188,17 +188,18 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     setting: 'log.cleaner.min.cleanable.ratio',
     check: ratio,
     documentation:
-      'Share of the bytes of a partition in the table that must be new since the last compaction before it is compacted again, from 0 to 1.',
+      "Fraction (0 to 1) of a partition's bytes in the table that must be new since the last compaction before it is compacted again.",
   },
   {
     name: 'min.compaction.lag.ms',
     type: 'long',
     setting: 'log.cleaner.min.compaction.lag.ms',
     check: long(0n),
-    documentation: 'Age in milliseconds below which records are not compacted. The newest record of a data file counts for all of it.',
+    documentation:
+      "Minimum time a record remains uncompacted, in milliseconds. The age of a data file's newest record applies to the whole file.",
   },
   {
-    ...withoutEffect('min.insync.replicas', 'int', '1', int(1), `the object store replicates, and ${DURABLE}`),
+    ...withoutEffect('min.insync.replicas', 'int', '1', int(1), `the object store replicates the data, and ${DURABLE}`),
     setting: 'min.insync.replicas',
   },
   withoutEffect('preallocate', 'boolean', 'false', flag, 'there are no log files on a local disk.'),
@@ -212,14 +213,14 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     type: 'long',
     setting: 'log.retention.bytes',
     check: long(),
-    documentation: 'Size of a partition in bytes above which its oldest records are deleted; -1 is no limit.',
+    documentation: 'Maximum partition size in bytes before the oldest records are deleted. -1 means no limit.',
   },
   {
     name: 'retention.ms',
     type: 'long',
     setting: 'log.retention.ms',
     check: long(-1n),
-    documentation: 'Age in milliseconds at which records are deleted; -1 keeps them.',
+    documentation: 'How long records are retained before deletion, in milliseconds. -1 means no time limit.',
   },
   {
     name: 'segment.bytes',
@@ -227,17 +228,17 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     setting: 'log.segment.bytes',
     check: int(1024 * 1024),
     documentation:
-      'Size in bytes up to which data files are merged, at most 64 MiB, or 240 MiB for a busy topic if the value allows that: retention removes whole files. The newest records of a compacted topic are not compacted until there are so many bytes of them, like the active segment in Kafka.',
+      "Target size of merged data files, in bytes. It is capped at 64 MiB, but a busy topic can get files of up to 240 MiB if this value is at least that large. Retention deletes whole files. In a compacted topic, up to this many bytes of the newest records are exempt from compaction, like Kafka's active segment.",
   },
   withoutEffect('segment.index.bytes', 'int', '10485760', int(4), INDEX_FILES),
-  withoutEffect('segment.jitter.ms', 'long', '0', long(0n), 'data files are written with every flush.'),
+  withoutEffect('segment.jitter.ms', 'long', '0', long(0n), 'data files are written on every flush.'),
   {
     name: 'segment.ms',
     type: 'long',
     setting: 'log.roll.ms',
     check: long(1n),
     documentation:
-      'Data files are merged with files that expire at most so many milliseconds after them, or a minute if that is longer: retention removes whole files. The newest records of a compacted topic are not compacted for at most so long, like the active segment in Kafka.',
+      "Data files are merged only if they expire within this many milliseconds of each other, or within a minute if that is longer, because retention deletes whole files. In a compacted topic, the newest records are exempt from compaction for at most this long, like Kafka's active segment.",
   },
   withoutEffect('unclean.leader.election.enable', 'boolean', 'false', flag, 'a leader always has every acknowledged record.'),
   {
@@ -245,7 +246,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     type: 'int',
     setting: 'table.flush.interval.ms',
     check: int(10),
-    documentation: 'Longest time in milliseconds until new records are in the Delta table of the topic.',
+    documentation: "Maximum time until new records are flushed to the topic's Delta table, in milliseconds.",
   },
   {
     name: 'bayou.table.poll.interval.ms',
@@ -253,14 +254,14 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     setting: 'table.poll.interval.ms',
     check: int(-1),
     documentation:
-      'Longest time in milliseconds between two polls for rows that other programs append, while a consumer waits; -1: no polls.',
+      'Maximum interval between polls for rows appended by external writers while a consumer is waiting, in milliseconds. -1 disables polling.',
   },
   {
     name: 'bayou.table.flush.bytes',
     type: 'int',
     setting: 'table.flush.bytes',
     check: int(65_536),
-    documentation: 'Bytes of new records that are committed to the Delta table before the interval is over.',
+    documentation: 'Bytes of unflushed records that trigger a flush to the Delta table before bayou.table.flush.interval.ms has elapsed.',
   },
   {
     name: 'bayou.value.format',
@@ -269,7 +270,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: oneOf(['bytes', 'auto', 'json', 'schema']),
     isKeyword: true,
     documentation:
-      'Format of message values. auto: the fields of JSON, Avro and Protobuf are typed columns of the table, in all rows as the newest schema reads them. json, schema: the same for JSON objects, or for values with a registered schema, but rows that are in the table keep their columns. Consumers always get the bytes that were produced.',
+      'How message values are stored in the table. `auto`: JSON, Avro and Protobuf fields become typed columns, and existing rows are backfilled to match the latest schema. `json` (JSON objects) and `schema` (values with a registered schema): typed columns without backfill. Consumers always get the original bytes.',
   },
   {
     name: 'bayou.key.format',
@@ -278,7 +279,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: oneOf(['bytes', 'auto', 'schema']),
     isKeyword: true,
     documentation:
-      'Format of message keys. auto: the fields of JSON, Avro and Protobuf keys are also in the column keyFields. schema: only those of new keys with a registered schema are.',
+      'How message keys are stored in the table. `auto`: the fields of JSON, Avro and Protobuf keys are also stored in the keyFields column. `schema`: the same, but only for new records whose key has a registered schema.',
   },
   {
     name: 'bayou.value.subject',
@@ -286,14 +287,14 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     default: '',
     check: subjectName,
     documentation:
-      'Subject of the schemas of values. Values without the id of a schema are read with its latest version, and bayou.value.validate accepts its ids instead of those of TOPIC-value.',
+      'Schema registry subject for message values. Values without a schema id are decoded with its latest version, and bayou.value.validate accepts its schema ids instead of those of TOPIC-value.',
   },
   {
     name: 'bayou.value.message',
     type: 'string',
     default: '',
     check: messageName,
-    documentation: 'Protobuf message of values without the id of a schema, such as shop.Order. Default: the first message of the schema.',
+    documentation: 'Protobuf message type for values without a schema id, such as shop.Order. Defaults to the first message in the schema.',
   },
   {
     name: 'bayou.value.validate',
@@ -302,7 +303,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: oneOf(['none', 'id', 'full']),
     isKeyword: true,
     documentation:
-      'What producers may write. id: values with the id of a schema of the subject TOPIC-value. full: only those that also fit that schema; with bayou.value.subject also values without an id that fit its latest version. Tombstones always pass.',
+      'Broker-side schema validation of produced values. `id`: a value must have a schema id from the subject TOPIC-value. `full`: it must also conform to that schema; with bayou.value.subject, values without an id are accepted if they conform to its latest version. Tombstones are always accepted.',
   },
   {
     name: 'bayou.value.json.types',
@@ -311,7 +312,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: oneOf(['basic', 'full']),
     isKeyword: true,
     documentation:
-      'Types of new columns for JSON values. basic: arrays and times are text. full: arrays are lists, and times and dates have their types.',
+      'Type inference for new JSON columns. `basic`: arrays and timestamps are stored as strings. `full`: arrays become lists, and timestamps and dates get native types.',
   },
   {
     name: 'bayou.value.json.hints',
@@ -319,7 +320,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     default: '',
     check: jsonHints,
     documentation:
-      'Types of fields of JSON values, as PATH:TYPE with commas between them, such as **.price:decimal(10,2),ts_ms:epoch-millis,labels:map. Hints imply bayou.value.json.types=full.',
+      'Type hints for JSON fields, as comma-separated PATH:TYPE pairs, such as **.price:decimal(10,2),ts_ms:epoch-millis,labels:map. Hints imply bayou.value.json.types=full.',
   },
   {
     name: 'bayou.value.columns.max',
@@ -327,7 +328,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     setting: 'table.value.columns.max',
     check: int(1, 1000),
     documentation:
-      'Most typed columns of the table, counted by their innermost fields. Further fields have no column of their own. With the format auto, the fields of a schema or of a change event get up to 4,096 columns regardless.',
+      'Maximum number of typed columns in the table, counting leaf fields. Additional fields get no column. With the `auto` format, fields from a schema or a CDC event get up to 4,096 columns regardless.',
   },
   {
     name: 'bayou.table.retype.bytes.max',
@@ -335,7 +336,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     default: String(100 * 2 ** 30),
     check: long(-1n),
     documentation:
-      'Most bytes of data files that the format auto rewrites after a change of the format or of a schema; -1: no limit. If there are more, older rows keep their columns, and SQL warns of that.',
+      'Maximum bytes of data files that the `auto` format backfills (rewrites) after a format or schema change. -1 means no limit. Above the limit, older rows keep their existing columns, and SQL queries show a warning.',
   },
   {
     name: 'bayou.current.table',
@@ -343,7 +344,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     default: 'false',
     check: flag,
     documentation:
-      'Whether the leader keeps a second Delta table with one row for each key, in the folder current/. It outlives the retention of the topic, and is what current.TOPIC reads. It needs the optional package @duckdb/node-api.',
+      'Whether to maintain a current-state table: a second Delta table with one row per key, in the folder current/. Topic retention does not apply to it, and SQL reads it as current.TOPIC. Requires the optional package @duckdb/node-api.',
   },
   {
     name: 'bayou.table.retention.ms',
@@ -351,50 +352,50 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     default: String(TABLE_RETENTION_AS_TOPIC),
     check: long(BigInt(TABLE_RETENTION_AS_TOPIC)),
     documentation:
-      'Age in milliseconds at which rows leave the Delta table once consumers no longer see them because of retention.ms, retention.bytes or DeleteRecords; -1 keeps them, -2 removes them at once.',
+      'Table retention: the age in milliseconds at which rows are deleted from the Delta table, once retention.ms, retention.bytes or DeleteRecords has hidden them from consumers. -1 keeps them forever, and -2 deletes them immediately.',
   },
   {
     name: 'bayou.rack',
     type: 'string',
     default: '',
     check: () => null,
-    documentation: 'The topic is led by a broker with this broker.rack whenever one serves.',
+    documentation: "Preferred rack for the topic's leader. A broker with this broker.rack leads the topic whenever one is available.",
   },
   {
     name: shardConfig,
     type: 'int',
     default: '0',
     check: int(0),
-    documentation: `Divides the topic into at most ${SHARDS_MAX} shards of so many consecutive partitions, which have a leader each and share the table. It can be altered under load, and a value of at least the number of partitions keeps the topic whole. 0: the brokers split the topic when it is too busy for one of them, and join it when it has been quiet.`,
+    documentation: `Number of consecutive partitions per shard. A topic has at most ${SHARDS_MAX} shards, each with its own leader, and all share one table. Can be changed under load. A value of at least the partition count prevents splitting. With 0, the topic is split automatically when it is too busy for one broker, and rejoined after a quiet period.`,
   },
   attachment(
     'bayou.attach.table',
     () => null,
-    'Address of a Delta table that another program writes. Its rows are the records of the topic, which takes no other records.',
+    "Path or URL of an external Delta table to attach. Its rows become the topic's records, and the topic is read-only.",
   ),
   attachment(
     'bayou.attach.key',
     () => null,
-    'Key of the records of an attached table: a column, a path such as user.id, or several with commas.',
+    'Record key for an attached table: a column, a field path such as user.id, or a comma-separated list of these.',
   ),
   {
     ...attachment(
       'bayou.attach.value',
       attachValue,
-      'Value of the records of an attached table: json for all columns as a JSON object, which is the default, or column:NAME for one column.',
+      'Record value for an attached table: `json` (default) for all columns as a JSON object, or column:NAME for a single column.',
     ),
     isKeyword: true,
   },
   attachment(
     'bayou.attach.timestamp',
     () => null,
-    'Column or path in the attached table with the time of the records, also as a string in ISO 8601. Default: when the row was written.',
+    'Column or field path of the attached table that holds the record timestamp. ISO 8601 strings are accepted too. Defaults to the time the row was written.',
   ),
   {
     ...attachment(
       'bayou.attach.from',
       attachFrom,
-      'The first rows of the attached table that are records: earliest for all, which is the default, latest for new ones, or version:NUMBER.',
+      'Where the topic starts in the attached table: `earliest` (default) for all rows, `latest` for new rows only, or version:NUMBER.',
     ),
     isKeyword: true,
   },
@@ -472,7 +473,7 @@ function attachment(name: string, check: ValueCheck, documentation: string): Top
     type: 'string',
     default: '',
     check,
-    documentation: `${documentation} It is fixed when the topic is created.`,
+    documentation: `${documentation} Can be set only at topic creation.`,
     attaches: true,
   }
 }

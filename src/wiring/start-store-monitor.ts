@@ -83,7 +83,7 @@ export function startStoreMonitor(
   ])
   const gauge: Gauge<'code' | 'severity'> = new Gauge({
     name: 'bayou_store_findings',
-    help: 'Problems that the checks of the store have found. bayou doctor describes them',
+    help: 'Problems found by the object store checks. Run bayou doctor for details',
     labelNames: ['code', 'severity'],
     registers: [metrics.registry],
     collect() {

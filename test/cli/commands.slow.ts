@@ -174,7 +174,7 @@ test('wrong addresses and arguments say what to do', async () => {
   await fails(bayou(ports.kafka(), 'topics lst'), 2, /Did you mean/)
   for (const from of ['yesterday', '2026-02-30', '2026-12-01T00:00:00'])
     await fails(bayou(ports.kafka(), `consume x --from ${from}`), 2, /with a zone/)
-  await fails(bayou(ports.kafka(), 'topics create a/b'), 2, /a topic name has/)
+  await fails(bayou(ports.kafka(), 'topics create a/b'), 2, /a topic name must be/)
   await output({ BAYOU_BROKER: `127.0.0.1:1,${address}` }, 'topics')
   await output({ BAYOU_BROKER: '127.0.0.1:1' }, `topics --url ${http}`)
 })

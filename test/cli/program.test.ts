@@ -64,14 +64,14 @@ test('a wrong setting stops with exit code 2, in words and without a stack', asy
   assert.deepEqual(error.trimEnd().split('\n'), [
     'bayou: unknown setting --num-partitons = "8" (from the command line): did you mean --num-partitions?',
     'bayou: unknown setting --unheard = "1" (from the command line): bayou config lists all settings',
-    'bayou: num.partitions = "many" (from --num-partitions): allowed is an integer from 1 to 100000',
+    'bayou: num.partitions = "many" (from --num-partitions): expected an integer from 1 to 100000',
   ])
 })
 
 test('flags that npm kept for itself leave their values, and one line says how to give them', async () => {
   const { code, error, served } = await run('serve', 'memory:', '127.0.0.1:0')
   assert.deepEqual([code, served], [2, null])
-  assert.match(error, /^bayou: unexpected on the command line: "memory:", "127\.0\.0\.1:0" \(.* npm start -- --store data\)\n$/)
+  assert.match(error, /^bayou: unexpected command-line arguments: "memory:", "127\.0\.0\.1:0" \(.* npm start -- --store data\)\n$/)
 })
 
 test('config prints the table, or JSON', async () => {

@@ -158,7 +158,7 @@ test('wrong settings and an unusable store are one line each', async t => {
   const settings = new ServeProcess(t, '--num-partitions', 'many')
   const store = new ServeProcess(t, '--store', '/dev/null/here')
   assert.equal(await settings.exit(), 2)
-  assert.equal(settings.stderr, 'bayou: num.partitions = "many" (from --num-partitions): allowed is an integer from 1 to 100000\n')
+  assert.equal(settings.stderr, 'bayou: num.partitions = "many" (from --num-partitions): expected an integer from 1 to 100000\n')
   assert.equal(await store.exit(), 1)
   assert.match(store.lines.at(-1)?.msg ?? '', /^the store cannot be used: /)
 })

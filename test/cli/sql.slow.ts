@@ -51,8 +51,8 @@ test('an error of DuckDB keeps its lines', async () => {
 
 test('wrong arguments and inputs are refused', async () => {
   await fails(bayou(env(), 'sql', { input: ' \n' }), 2, /there is no statement/)
-  await fails(bayou(env(), 'sql', { input: Buffer.from("SELECT 'é'", 'latin1') }), 2, /not text in UTF-8/)
-  await fails(bayou(env(), 'sql', { input: Readable.from(Array(65).fill(Buffer.alloc(65_536, ' '))) }), 2, /more than 4 MiB/)
+  await fails(bayou(env(), 'sql', { input: Buffer.from("SELECT 'é'", 'latin1') }), 2, /not valid UTF-8/)
+  await fails(bayou(env(), 'sql', { input: Readable.from(Array(65).fill(Buffer.alloc(65_536, ' '))) }), 2, /larger than 4 MiB/)
   await fails(bayou(env(), 'sql', { input: 'x'.repeat(100_001) }), 2, /at most 100,000 characters/)
   for (const rest of ['--limit 0', '--limit 100001', '--since 5', '--csv --json', '-f q.sql', '--other'])
     await fails(bayou(env(), `sql x ${rest}`), 2, new RegExp(rest.split(' ')[0]!))

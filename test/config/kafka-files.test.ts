@@ -71,7 +71,7 @@ test('files count in the encodings in which editors save them, up to a limit', a
   for (const bytes of [Buffer.from(text), Buffer.from(`\uFEFF${text}`), Buffer.from(text, 'latin1'), wide(), wide().swap16()]) {
     assert.equal(read(bytes), 'Zürich')
   }
-  assert.throws(() => read(Buffer.alloc(17 << 20, '#')), /more than 16 MiB/)
+  assert.throws(() => read(Buffer.alloc(17 << 20, '#')), /larger than 16 MiB/)
 })
 
 test('a listener without a host is advertised with the name of the machine, in each process', () => {

@@ -113,18 +113,18 @@ test('a mistyped flag with a password does not show it', () => {
 
 test('an impossible value stops with the setting, the value, its origin and what is allowed', () => {
   const cases: [SettingName, string, RegExp][] = [
-    ['num.partitions', '0', /^num\.partitions = "0" \(from --num-partitions\): allowed is an integer from 1 to 100000$/],
-    ['num.partitions', '1.5', /allowed is an integer/],
-    ['num.partitions', '', /allowed is an integer/],
-    ['num.partitions', '1e3', /allowed is an integer/],
-    ['auto.create.topics.enable', 'yes', /allowed is true or false/],
-    ['table.parquet.compression', 'ztsd', /allowed is one of zstd, snappy, none; did you mean zstd\?$/],
-    ['listen', 'localhost', /allowed is host:port/],
-    ['listen', 'localhost:70000', /allowed is host:port/],
-    ['listen', '::1:9092', /allowed is host:port/],
-    ['store', 'ftp://bucket', /allowed is a path, file:\/\/\/path, s3:\/\/bucket\/prefix, gs:.*, az:.* or memory:/],
-    ['store', 's3://', /allowed is a path/],
-    ['store', 'file://relative', /allowed is a path/],
+    ['num.partitions', '0', /^num\.partitions = "0" \(from --num-partitions\): expected an integer from 1 to 100000$/],
+    ['num.partitions', '1.5', /expected an integer/],
+    ['num.partitions', '', /expected an integer/],
+    ['num.partitions', '1e3', /expected an integer/],
+    ['auto.create.topics.enable', 'yes', /expected true or false/],
+    ['table.parquet.compression', 'ztsd', /expected one of zstd, snappy, none; did you mean zstd\?$/],
+    ['listen', 'localhost', /expected host:port/],
+    ['listen', 'localhost:70000', /expected host:port/],
+    ['listen', '::1:9092', /expected host:port/],
+    ['store', 'ftp://bucket', /expected a path, file:\/\/\/path, s3:\/\/bucket\/prefix, gs:.*, az:.* or memory:/],
+    ['store', 's3://', /expected a path/],
+    ['store', 'file://relative', /expected a path/],
   ]
   for (const [name, value, message] of cases) {
     const problems = problemsOf({ flags: { [flagName(name)]: value } })
@@ -159,7 +159,7 @@ test('settings that contradict each other are told with both names', () => {
     [],
   )
   assert.deepEqual(problemsOf({ flags: { '--lane-segment-bytes': '90000000' } }), [
-    'lane.segment.bytes = "90000000" (from --lane-segment-bytes): allowed is at most lane.buffer.bytes (67108864); lane.buffer.bytes is from default',
+    'lane.segment.bytes = "90000000" (from --lane-segment-bytes): expected at most lane.buffer.bytes (67108864); lane.buffer.bytes comes from default',
   ])
   assert.match(
     problemsOf({ flags: { '--listen': '0.0.0.0:9092' } })[0]!,
@@ -238,17 +238,20 @@ listener.name.external.ssl.client.auth: required
 
 test('listeners that contradict each other are refused', () => {
   const cases: [file: string, message: RegExp][] = [
-    ['listeners: A://h:1', /^listener\.security\.protocol\.map = .*a protocol for A/],
-    ['listeners: PLAINTEXT://h:1,SSL://h:1', /^listeners = .*each port is there once/],
-    ['listeners: PLAINTEXT://h:1,plaintext://h:2', /^listeners = .*each name/],
+    ['listeners: A://h:1', /^listener\.security\.protocol\.map = .*a security protocol for the listener A/],
+    ['listeners: PLAINTEXT://h:1,SSL://h:1', /^listeners = .*expected unique listener names and ports/],
+    ['listeners: PLAINTEXT://h:1,plaintext://h:2', /^listeners = .*unique listener names/],
     ['listeners: PLAINTEXT://0.0.0.0:1', /^listeners = .* Set advertised\.listeners to .*PLAINTEXT:\/\/kafka\.example\.com:1$/],
-    ['listeners: PLAINTEXT://h:1\nadvertised.listeners: SSL://h:1', /^advertised\.listeners = .*names in listeners/],
-    ['listeners: PLAINTEXT://h:70000', /^listeners = .*ports up to 65535/],
-    ['listeners: h:1', /^listeners = .*allowed is a list of NAME:\/\/host:port/],
-    ['listener.name.ssl.ssl.client.auth: maybe', /^listener\.name\.ssl\.ssl\.client\.auth: allowed is one of none/],
-    ['listeners: SSL://h:1\nlistener.name.sll.ssl.client.auth: required', /sll\.ssl\.client\.auth is for a listener that is not/],
-    ['listener.name.plaintext.sasl.users: a:b', /is no setting of a listener/],
-    ['listener.name.ssl.num.partitions: 1', /^listener\.name\.ssl\.num\.partitions is no setting of a listener/],
+    ['listeners: PLAINTEXT://h:1\nadvertised.listeners: SSL://h:1', /^advertised\.listeners = .*names that are defined in listeners/],
+    ['listeners: PLAINTEXT://h:70000', /^listeners = .*port numbers up to 65535/],
+    ['listeners: h:1', /^listeners = .*expected a list of NAME:\/\/host:port/],
+    ['listener.name.ssl.ssl.client.auth: maybe', /^listener\.name\.ssl\.ssl\.client\.auth: expected one of none/],
+    [
+      'listeners: SSL://h:1\nlistener.name.sll.ssl.client.auth: required',
+      /sll\.ssl\.client\.auth refers to a listener that is not defined/,
+    ],
+    ['listener.name.plaintext.sasl.users: a:b', /is not a per-listener setting/],
+    ['listener.name.ssl.num.partitions: 1', /^listener\.name\.ssl\.num\.partitions is not a per-listener setting/],
   ]
   for (const [file, message] of cases) assert.match(problemsOf({ file })[0] ?? '', message, file)
 })
@@ -271,21 +274,24 @@ test('secrets are not in messages', () => {
 
 test('a setting of Kafka that promises security is refused if it has no effect here, and a misspelt one is unknown', () => {
   const cases = {
-    'authorizer.class.name: com.example.Authorizer': /allowed is org\.apache\.kafka/,
-    'sasl.jaas.config: x': /named in sasl\.users/,
-    'sasl.kerberos.service.name: kafka': /does not exist here/,
-    'sasl.enabled.mechanisms: GSSAPI': /allowed is a list of SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER/,
+    'authorizer.class.name: com.example.Authorizer': /expected org\.apache\.kafka/,
+    'sasl.jaas.config: x': /list them in sasl\.users/,
+    'sasl.kerberos.service.name: kafka': /does not support this Kafka feature/,
+    'sasl.enabled.mechanisms: GSSAPI': /expected a list of SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER/,
   }
   for (const [line, message] of Object.entries(cases)) assert.match(problemsOf({ file: line })[0] ?? '', message, line)
   assert.match(problemsOf({ file: 'num.io.thread: 3' })[0]!, /^unknown setting num\.io\.thread/)
 })
 
 test('a file that cannot be used says why', () => {
-  assert.match(problemsOf({ file: 'a: [1\n' })[0]!, /^config = "bayou\.yaml": the file is not YAML: /)
-  assert.match(problemsOf({ file: '- 1\n' })[0]!, /must hold a map/)
-  assert.match(problemsOf({ file: 'num.partitions=1\n' })[0]!, /must be called \*\.properties/)
-  assert.match(problemsOf({ file: 'config: other.yaml\n' })[0]!, /cannot name another file/)
-  assert.match(problemsOf({ file: 'table:\n  flush.bytes: 70000\ntable.flush.bytes: 80000\n' })[0]!, /table\.flush\.bytes is there twice/)
+  assert.match(problemsOf({ file: 'a: [1\n' })[0]!, /^config = "bayou\.yaml": the file is not valid YAML: /)
+  assert.match(problemsOf({ file: '- 1\n' })[0]!, /must contain a map/)
+  assert.match(problemsOf({ file: 'num.partitions=1\n' })[0]!, /must be named \*\.properties/)
+  assert.match(problemsOf({ file: 'config: other.yaml\n' })[0]!, /config cannot be set inside a configuration file/)
+  assert.match(
+    problemsOf({ file: 'table:\n  flush.bytes: 70000\ntable.flush.bytes: 80000\n' })[0]!,
+    /table\.flush\.bytes is set more than once/,
+  )
   assert.match(problemsOf({ file: 'store:\n' })[0]!, /store = null \(from bayou\.yaml\)/)
   const missing = { flags: { '--config': '/does/not/exist.yaml' }, environment: {} }
   assert.throws(() => loadConfig(missing), /config = "\/does\/not\/exist\.yaml": the file cannot be read: ENOENT/)

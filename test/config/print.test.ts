@@ -15,7 +15,10 @@ test('docs/CONFIG.md is what scripts/generate-config-doc.ts writes', () => {
 test('the table has a line for each setting, with value, default and origin', () => {
   const lines = configTable(loaded).trimEnd().split('\n')
   assert.equal(lines.length, settingNames.length + 1)
-  assert.match(lines.find(line => line.startsWith('num.partitions ')) ?? '', /^num\.partitions +8 +4 +--num-partitions +Partitions of/)
+  assert.match(
+    lines.find(line => line.startsWith('num.partitions ')) ?? '',
+    /^num\.partitions +8 +4 +--num-partitions +Default number of partitions/,
+  )
 })
 
 test('JSON keeps the types of values', () => {

@@ -30,10 +30,10 @@ test('bytes that are no text are refused with the cause, and are not quoted', ()
       () => decodeText(bytes),
       error => error instanceof TextError && cause.test(error.message) && !error.message.includes('secret'),
     )
-  refused(Buffer.from('secrét secret', 'latin1'), /not text in UTF-8/)
-  refused(Buffer.from('\uFEFFsecret', 'utf16le').subarray(0, -1), /begins as UTF-16/)
+  refused(Buffer.from('secrét secret', 'latin1'), /not valid UTF-8/)
+  refused(Buffer.from('\uFEFFsecret', 'utf16le').subarray(0, -1), /starts as UTF-16/)
   refused(Buffer.concat([Buffer.from('secret\n'), Buffer.from('more', 'utf16le')]), /mixes encodings/)
-  refused(Buffer.from('fffe000061000000', 'hex'), /zero bytes/)
+  refused(Buffer.from('fffe000061000000', 'hex'), /NUL bytes/)
   assert.equal(decodeText(Buffer.from('grüß', 'latin1'), 'latin1'), 'grüß')
 })
 
@@ -41,7 +41,7 @@ test('a stream is read up to its limit', async () => {
   const bytes = Buffer.from('\uFEFFgrüß', 'utf16le')
   const chunks = () => Readable.from([bytes.subarray(0, 1), bytes.subarray(1)])
   assert.equal(await readText(chunks(), 10), 'grüß')
-  await assert.rejects(readText(chunks(), 9), /more than 9 bytes/)
+  await assert.rejects(readText(chunks(), 9), /larger than 9 bytes/)
 })
 
 test('the first line is returned before the input ends, whatever follows it', async () => {
@@ -53,6 +53,6 @@ test('the first line is returned before the input ends, whatever follows it', as
   for (const encode of encodings)
     for (const end of ['\n', '\r\n', '\r']) assert.equal(await readFirstLine(open(encode(`\uFEFF pä\u0A0Dss ${end}`)), 100), ' pä\u0A0Dss ')
   assert.equal(await readFirstLine(Readable.from([Buffer.from('pass\n\xff', 'latin1')]), 100), 'pass')
-  await assert.rejects(readFirstLine(open(Buffer.from('päss\n', 'latin1')), 100), /not text in UTF-8/)
-  await assert.rejects(readFirstLine(open(Buffer.alloc(200, 'x')), 100), /more than 100 bytes/)
+  await assert.rejects(readFirstLine(open(Buffer.from('päss\n', 'latin1')), 100), /not valid UTF-8/)
+  await assert.rejects(readFirstLine(open(Buffer.alloc(200, 'x')), 100), /larger than 100 bytes/)
 })

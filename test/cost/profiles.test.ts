@@ -67,7 +67,7 @@ test('rows make a flush worthwhile only where requests are free', async () => {
 
 test('impossible budgets and lane stores are refused', () => {
   assert.throws(() => settle({ 'cost.budget.dollars': 3 }), /0 for no budget, or at least 10/)
-  assert.throws(() => settle({ 'lane.store': 'memory:' }), /allowed is a path/)
+  assert.throws(() => settle({ 'lane.store': 'memory:' }), /expected a path/)
   assert.throws(() => settle({ 'lane.store.region': 'eu-west-1' }), /no effect unless lane.store begins with s3/)
 })
 

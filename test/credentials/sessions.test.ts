@@ -66,7 +66,7 @@ test('a policy for AWS has its partition and KMS, and fits with the longest name
 test('the setting is refused for a store that a policy cannot describe', () => {
   const load = (store: string) => loadConfig({ flags: { '--store': store, '--table-credentials-enable': 'true' }, environment: {} })
   for (const store of ['./data', 'gs://lake', 's3://lake/a*', 's3://lake/$a', 's3://lake--use1-az4--x-s3/a'])
-    assert.throws(() => load(store), /needs a store with s3:/, store)
+    assert.throws(() => load(store), /requires an s3:\/\/ store/, store)
   for (const store of ['s3://lake', 's3://lake/a--x-s3']) load(store)
 })
 

@@ -165,7 +165,11 @@ describe('the schemas of a link', { concurrency: 3 }, () => {
     assert.deepEqual([checked.code, taken.test(checked.out)], [1, true])
     await fails(to.side.run(['link', 'create', 'prod', ...withRegistry]), 1, taken)
     await fails(to.side.run(['link', 'create', 'prod', ...options, '--schema-registry', to.url]), 1, /is the one of this cluster/)
-    await fails(to.side.run(['link', 'create', 'prod', ...options, '--schema-registry', 'http://a:b@127.0.0.1:1']), 2, /credentials belong/)
+    await fails(
+      to.side.run(['link', 'create', 'prod', ...options, '--schema-registry', 'http://a:b@127.0.0.1:1']),
+      2,
+      /put credentials in the --command-config file/,
+    )
   })
 
   it('say what is not copied, and are whole again when it is mended', async t => {

@@ -72,7 +72,7 @@ test('brokers with different ids on one store are a cluster', async () => {
 
 test('a start that fails says why, and keeps no port', async () => {
   await assert.rejects(start({ numPartitions: 3 }), { name: 'ConfigError', message: /unknown setting .* did you mean num\.partitions\?/ })
-  await assert.rejects(start({ 'num.partitions': 0 }), { name: 'ConfigError', message: /allowed is an integer from 1/ })
+  await assert.rejects(start({ 'num.partitions': 0 }), { name: 'ConfigError', message: /expected an integer from 1/ })
   await assert.rejects(start({ store: scratch(after), processes: 2 }), { name: 'ConfigError', message: /only for bayou serve/ })
   for (const wrong of ['memory:', null, [], new Map()]) await assert.rejects(start(wrong), { name: 'TypeError', message: /an object/ })
   await assert.rejects(start({ store: '/dev/null/here' }), { name: 'StartError', message: /^the store cannot be used: / })

@@ -97,6 +97,11 @@ function fieldsOf(node: unknown, path: string): string[] {
   ]
 }
 
+/** The minimum and maximum of an integer setting. Releases up to 0.9.0 write "from 1" for ">= 1". */
+function boundsOf(allowed: string): string[] {
+  return /^an integer (?:from|>=) (-?\d+)(?: to (\d+))?$/.exec(allowed)?.slice(1) ?? []
+}
+
 let currentFlags: Promise<string[]> | undefined
 
 for (const release of testedReleases) {
@@ -109,8 +114,9 @@ for (const release of testedReleases) {
         assert.ok(setting !== undefined, `${old.name} is gone`)
         if (setting.default !== old.default)
           assert.ok(page.includes(`| \`${old.name}\` | \`${old.default}\` | \`${setting.default}\` |`), old.name)
-        const [, ...bounds] = /^an integer from (-?\d+)(?: to (\d+))?$/.exec(old.allowed) ?? []
-        const values = [...(setting.default === old.default ? [] : [old.default]), ...(setting.allowed === old.allowed ? [] : bounds)]
+        const bounds = boundsOf(old.allowed)
+        const hasSameBounds = bounds.join() === boundsOf(setting.allowed).join()
+        const values = [...(setting.default === old.default ? [] : [old.default]), ...(hasSameBounds ? [] : bounds)]
         for (const value of values.filter(Boolean)) loadConfig({ flags: { [flagOf(old.name)]: value }, environment: {} })
       }
     })

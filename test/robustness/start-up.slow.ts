@@ -49,7 +49,7 @@ describe('start-up errors', { concurrency: 3 }, () => {
     await refuses(
       ['--profile', 'low-latencyy'],
       2,
-      /profile = "low-latencyy" \(from --profile\): allowed is one of low-latency, balanced, low-cost/,
+      /profile = "low-latencyy" \(from --profile\): expected one of low-latency, balanced, low-cost/,
     )
     await refuses([], 2, /table\.flush\.interval\.ms = "soon" \(from BAYOU_TABLE_FLUSH_INTERVAL_MS\)/, {
       env: { BAYOU_TABLE_FLUSH_INTERVAL_MS: 'soon' },

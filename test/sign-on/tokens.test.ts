@@ -113,8 +113,8 @@ test('settings for a sign-in that cannot work stop the start', () => {
   const load = (flags: Record<string, string>) => () =>
     loadConfig({ flags: { ...provider.flags, '--console-oidc-client-id': 'console', ...flags }, environment: {} })
   assert.deepEqual(load({})().warnings, [])
-  assert.throws(load({ '--http-auth': 'none' }), /needs http.auth/)
-  assert.throws(load({ '--sasl-oauthbearer-expected-issuer': '' }), /URL of the provider/)
+  assert.throws(load({ '--http-auth': 'none' }), /requires http.auth/)
+  assert.throws(load({ '--sasl-oauthbearer-expected-issuer': '' }), /identity provider URL/)
   assert.throws(load({ '--sasl-enabled-mechanisms': 'PLAIN' }), /listener with OAUTHBEARER/)
-  assert.throws(load({ '--console-oidc-scope': 'email' }), /among them openid/)
+  assert.throws(load({ '--console-oidc-scope': 'email' }), /scopes that include openid/)
 })

@@ -21,7 +21,7 @@ export class Catalog {
     })
     this.#publications = new Counter({
       name: 'bayou_iceberg_publications_total',
-      help: 'Versions of Iceberg metadata that this broker has written',
+      help: 'Iceberg metadata versions written by this broker',
       registers,
     })
   }

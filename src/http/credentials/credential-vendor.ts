@@ -64,7 +64,7 @@ export class CredentialVendor {
     this.#logLimiter = new RateLimiter(parts.env.clock)
     this.#requests = new Counter({
       name: 'bayou_table_credentials_total',
-      help: 'Attempts to get credentials for a table from STS',
+      help: 'Attempts to get table credentials from STS, by result',
       labelNames: ['result'],
       registers: [parts.metrics.registry],
     })

@@ -4,9 +4,9 @@ import type { Registry } from 'prom-client'
 import type { RegistryState } from '../../../storage/schemas/registry-state.ts'
 
 const sizes: readonly (readonly [name: string, help: string, sample: (state: RegistryState) => number])[] = [
-  ['bayou_schemas', 'Schemas in the built-in registry, as this broker has last read it', state => state.schemas.size],
-  ['bayou_schema_versions', 'Versions of all subjects, with those that are soft deleted', state => state.versionCount],
-  ['bayou_schema_bytes', 'Size of the built-in registry, as it counts against the limit', state => state.bytes],
+  ['bayou_schemas', 'Schemas in the built-in registry, as last read by this broker', state => state.schemas.size],
+  ['bayou_schema_versions', 'Schema versions across all subjects, including soft-deleted versions', state => state.versionCount],
+  ['bayou_schema_bytes', 'Size of the built-in schema registry, as counted toward its size limit', state => state.bytes],
 ]
 
 export class SchemaMetrics {
@@ -19,13 +19,13 @@ export class SchemaMetrics {
     this.#registry = registry
     this.#requests = new Counter({
       name: 'bayou_schema_requests_total',
-      help: 'Requests to the REST API of the schema registry',
+      help: 'Requests to the schema registry REST API',
       labelNames: ['route', 'status'],
       registers,
     })
     this.#lookups = new Counter({
       name: 'bayou_schema_lookups_total',
-      help: 'Schemas that the broker itself has looked up',
+      help: 'Schema lookups made by the broker itself, by outcome',
       labelNames: ['outcome'],
       registers,
     })

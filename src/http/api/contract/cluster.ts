@@ -8,15 +8,15 @@ const broker = z.object({
   host: z.string(),
   port: z.int(),
   rack: z.string().nullable(),
-  topics: z.int().describe('Topics of which it leads a partition, among those that the caller may see.'),
+  topics: z.int().describe('Number of topics visible to the caller in which this broker leads at least one partition.'),
   partitions: z.int(),
 })
 export type BrokerSummary = z.infer<typeof broker>
 
 const histogram = z.object({
-  bounds: z.array(z.number()).describe('Upper bounds of the buckets, seconds.'),
-  counts: z.array(z.number()).describe('Events up to each bound, and at the end all events.'),
-  sum: z.number().describe('Seconds.'),
+  bounds: z.array(z.number()).describe('Upper bounds of the buckets, in seconds.'),
+  counts: z.array(z.number()).describe('Cumulative event count for each bound, followed by the total count.'),
+  sum: z.number().describe('Sum of all observed durations, in seconds.'),
 })
 export type Histogram = z.infer<typeof histogram>
 
@@ -28,18 +28,18 @@ const counters = z
     requests: z.number(),
     storeRequests: z.number(),
     flushedRecords: z.number(),
-    produceSeconds: histogram.describe('From a Produce request to its response.'),
-    storeSeconds: histogram.describe('Writes of the write-ahead log.'),
+    produceSeconds: histogram.describe('Produce latency, from request to response.'),
+    storeSeconds: histogram.describe('Latency of write-ahead log writes.'),
   })
   .describe(
-    'Totals since the start of the broker. Rates are differences between two responses with the same `startedAt`. Deleting a topic may lower its totals.',
+    'Totals since broker startup. To compute rates, compare two responses with the same `startedAt`. Deleting a topic may decrease the totals.',
   )
 export type Counters = z.infer<typeof counters>
 
-const latencyMs = z.number().nullable().describe('Milliseconds; null if nothing happened.')
+const latencyMs = z.number().nullable().describe('Latency in milliseconds. Null if there were no events in the interval.')
 const rates = z
   .object({
-    time: z.number().describe('The end of the interval, Unix milliseconds.'),
+    time: z.number().describe('End of the interval, in Unix milliseconds.'),
     producedRecords: z.number(),
     flushedRecords: z.number(),
     producedBytes: z.number(),
@@ -49,15 +49,15 @@ const rates = z
     storeP50: latencyMs,
     storeP99: latencyMs,
   })
-  .describe('Records and bytes per second, and latencies, over the brokers that run now and answer.')
+  .describe('Records per second, bytes per second and latencies, across the running brokers that respond.')
 export type Rates = z.infer<typeof rates>
 
 const brokerStatus = z.object({
   id: z.int(),
   version: z.string(),
   startedAt: z.number(),
-  sampledAt: z.number().describe('Unix milliseconds by the clock of that broker.'),
-  notReady: z.string().nullable().describe('Why it cannot serve clients.'),
+  sampledAt: z.number().describe("Sample time by the broker's clock, in Unix milliseconds."),
+  notReady: z.string().nullable().describe('Why the broker cannot serve clients. Null if it is ready.'),
   connections: z.int(),
   memoryBytes: z.number(),
   tableBytes: z.number(),
@@ -73,47 +73,52 @@ const overview = z.object({
   health: z.object({
     status: z.enum(['ok', 'degraded', 'down']),
     reasons: z.array(z.string()),
-    isStoreFull: z.boolean().optional().describe('Present while the object store has no space for writes.'),
+    isStoreFull: z.boolean().optional().describe('Present while the object store is out of space.'),
   }),
-  topics: z.int().describe('Without the internal ones.'),
+  topics: z.int().describe('Number of topics, excluding internal topics.'),
   partitions: z.int(),
-  internal: z.object({ topics: z.int(), partitions: z.int() }).optional().describe('The figures of the brokers include these.'),
+  internal: z
+    .object({ topics: z.int(), partitions: z.int() })
+    .optional()
+    .describe('Number of internal topics and their partitions. The per-broker counts include them.'),
   groups: z.int(),
-  brokers: z.array(broker.extend({ status: brokerStatus.nullable().describe('Null if the broker does not answer.') })),
+  brokers: z.array(broker.extend({ status: brokerStatus.nullable().describe('Null if the broker does not respond.') })),
   placement: z
     .object({ mode: z.enum(['packed', 'packing', 'spread', 'fixed']), reason: z.string() })
     .optional()
-    .describe('Why the leaders are where they are. Absent if there is one broker.'),
+    .describe('How partition leaders are distributed across brokers, and why. Absent in a single-broker cluster.'),
   bill: z
     .object({
-      seconds: z.number().describe('The time over which the requests were counted.'),
+      seconds: z.number().describe('Length of the period in which requests were counted, in seconds.'),
       stores: z.array(z.object({ name: z.string(), total: z.number(), storage: z.number(), byCause: z.record(z.string(), z.number()) })),
     })
-    .describe('US dollars for 30 days at the recent rate of requests, at the prices of several stores.'),
+    .describe('Estimated cost for 30 days at the recent request rate, in US dollars, at the prices of several object stores.'),
 })
 export type Overview = z.infer<typeof overview>
 
 const brokerUsage = z.object({
   startedAt: z.number(),
-  sampledAt: z.number().describe('Unix milliseconds by the clock of that broker.'),
+  sampledAt: z.number().describe("Sample time by the broker's clock, in Unix milliseconds."),
   requests: z
     .array(z.object({ cause: z.string(), operation: z.string(), requests: z.number(), bytes: z.number() }))
-    .describe('To the store, since the start.'),
-  storedBytes: z.number().describe('Of its tables and current-state tables with their removed files, and of its write-ahead log.'),
-  unopenedTables: z.int().describe('Tables that it has not read since its start. Their bytes are missing.'),
-  zoneBytes: z.number().describe('Between zones, since the start.'),
+    .describe('Object store requests since broker startup.'),
+  storedBytes: z
+    .number()
+    .describe("Bytes stored in the broker's tables and current-state tables, including removed files, and in its write-ahead log."),
+  unopenedTables: z.int().describe('Number of tables that the broker has not read since startup. `storedBytes` excludes them.'),
+  zoneBytes: z.number().describe('Bytes transferred between availability zones since broker startup.'),
   setup: z.object({ profile: z.string(), budgetDollars: z.number(), store: z.string(), laneStore: z.string() }).nullable(),
 })
 export type BrokerUsage = z.infer<typeof brokerUsage>
 
 const session = z.object({
-  principal: z.string().describe('`User:alice`; `User:ANONYMOUS` without a user.'),
+  principal: z.string().describe("The caller's principal, such as `User:alice`. `User:ANONYMOUS` if there is no authenticated user."),
   authentication: z.enum(['none', 'basic', 'bearer', 'oauth']),
   hasAuthorizer: z.boolean(),
-  mayReadRecords: z.boolean().describe('Whether http.api allows routes that expose records. ACLs count as well.'),
+  mayReadRecords: z.boolean().describe('Whether http.api allows endpoints that expose records. ACLs also apply.'),
   mayChange: z.boolean(),
-  hint: z.string().nullable().describe('How to allow what is not allowed.'),
-  clusterOperations: z.array(z.string()).describe('What ACLs allow on the cluster: CREATE, ALTER, DESCRIBE and others.'),
+  hint: z.string().nullable().describe('How to enable the access that the caller lacks.'),
+  clusterOperations: z.array(z.string()).describe('Cluster operations that ACLs allow the caller, such as CREATE, ALTER and DESCRIBE.'),
   brokerId: z.int(),
   version: z.string(),
   listeners: z
@@ -124,7 +129,7 @@ const session = z.object({
         protocol: z.enum(['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']),
       }),
     )
-    .describe('Where Kafka clients connect.'),
+    .describe('The listeners that Kafka clients connect to.'),
 })
 export type Session = z.infer<typeof session>
 
@@ -140,9 +145,9 @@ const setting = z.object({
 export type SettingEntry = z.infer<typeof setting>
 
 export const finding = z.object({
-  id: z.string().describe('Names the check, such as `store.latency`.'),
+  id: z.string().describe('Id of the check, such as `store.latency`.'),
   severity: z.enum(['ok', 'info', 'warning', 'error']),
-  subject: z.string().describe('What it is about, such as `topic orders`.'),
+  subject: z.string().describe('What the finding refers to, such as `topic orders`.'),
   message: z.string(),
   advice: z.string().nullable(),
 })
@@ -150,72 +155,78 @@ export type Finding = z.infer<typeof finding>
 
 const duty = z.object({
   brokerId: z.int(),
-  kind: z.string().describe('Such as `backup`, `erasure`, `link`, `purge` or `split`.'),
-  subject: z.string().nullable().describe('Tells those of one kind apart: the target, the id, the name, or the topic and its partitions.'),
+  kind: z.string().describe('Type of background task, such as `backup`, `erasure`, `link`, `purge` or `split`.'),
+  subject: z
+    .string()
+    .nullable()
+    .describe('Identifies the task among those of the same type: a target, an id, a name, or a topic and its partitions.'),
   state: z.enum(['idle', 'running', 'waiting', 'failing']),
-  reason: z.string().nullable().describe('What it waits for, or why it fails.'),
-  since: z.number().describe('When the state began, Unix milliseconds.'),
-  failures: z.int().describe('In a row.'),
+  reason: z.string().nullable().describe('What the task is waiting for, or why it is failing.'),
+  since: z.number().describe('When the task entered this state, in Unix milliseconds.'),
+  failures: z.int().describe('Number of consecutive failures.'),
 })
 
 export const clusterRoutes = {
   'GET /session': {
     id: 'describeSession',
-    summary: 'Who the caller is, what it may do, and where Kafka clients connect',
+    summary: "Get the caller's identity and permissions, and the Kafka listener addresses",
     exposes: 'view',
     input: nothing,
     output: session,
   },
   'GET /overview': {
     id: 'describeOverview',
-    summary: 'Health, counters and the monthly bill of the whole cluster; needs DESCRIBE on the cluster',
+    summary: 'Get cluster health, counters and estimated monthly cost; requires DESCRIBE on the cluster',
     exposes: 'view',
     input: nothing,
     output: overview,
   },
   'GET /usage': {
     id: 'describeUsage',
-    summary: 'What each broker has used of the store, which `bayou cost` prices; needs DESCRIBE on the cluster',
+    summary: "Get each broker's object store usage, the input of `bayou cost`; requires DESCRIBE on the cluster",
     exposes: 'view',
     input: nothing,
     output: z.object({
-      brokers: z.array(z.object({ id: z.int(), usage: brokerUsage.nullable().describe('Null if the broker does not answer.') })),
+      brokers: z.array(z.object({ id: z.int(), usage: brokerUsage.nullable().describe('Null if the broker does not respond.') })),
     }),
   },
   'GET /history': {
     id: 'describeHistory',
-    summary: 'Rates and latencies of the last hour, in steps of ten seconds; needs DESCRIBE on the cluster',
+    summary: 'Get rates and latencies for the last hour, at ten-second intervals; requires DESCRIBE on the cluster',
     exposes: 'view',
     input: nothing,
     output: z.object({ rates: z.array(rates) }),
   },
   'GET /brokers': {
     id: 'listBrokers',
-    summary: 'The brokers and how much each leads',
+    summary: 'List brokers, with the number of topics and partitions that each leads',
     exposes: 'view',
     input: nothing,
     output: z.object({ clusterId: z.string(), brokers: z.array(broker) }),
   },
   'GET /settings': {
     id: 'listSettings',
-    summary: 'The settings of a broker without secrets; needs DESCRIBE_CONFIGS on the cluster',
+    summary: "List a broker's settings, with secrets hidden; requires DESCRIBE_CONFIGS on the cluster",
     exposes: 'records',
-    input: z.strictObject({ broker: z.int32().min(0).optional().describe('By default the one that answers.') }),
+    input: z.strictObject({ broker: z.int32().min(0).optional().describe('Broker id. Defaults to the broker that handles the request.') }),
     output: z.object({ brokerId: z.int(), settings: z.array(setting) }),
   },
   'GET /duties': {
     id: 'listDuties',
-    summary: 'The work of the first coordinator, and splits, joins and declarations that are held up; needs DESCRIBE on the cluster',
+    summary:
+      'List cluster-wide background tasks (duties), and blocked topic splits, joins and declarations; requires DESCRIBE on the cluster',
     exposes: 'records',
     input: nothing,
     output: z.object({
       duties: z.array(duty),
-      unanswered: z.array(z.int()).describe('Brokers that do not answer or run an earlier release, so that their work is missing.'),
+      unanswered: z
+        .array(z.int())
+        .describe('Ids of brokers whose tasks are missing from the response, because they did not respond or run an older release.'),
     }),
   },
   'GET /doctor': {
     id: 'runDoctor',
-    summary: 'Findings about the store, addresses, security, tables and clients; needs DESCRIBE on the cluster',
+    summary: 'Run diagnostic checks on the object store, addresses, security, tables and clients; requires DESCRIBE on the cluster',
     exposes: 'records',
     input: nothing,
     output: z.object({ findings: z.array(finding) }),

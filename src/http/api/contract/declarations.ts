@@ -4,7 +4,7 @@ import type { Routes } from './route.ts'
 
 const difference = z.object({
   kind: z.enum(['topic', 'schema', 'derived', 'quota', 'acls']),
-  name: z.string().describe('Empty for the ACLs, which count as one entry.'),
+  name: z.string().describe('Name of the declared resource. Empty for ACLs, which together form one entry.'),
   line: z.int(),
   isNew: z.boolean(),
   changes: z.array(z.string()),
@@ -17,16 +17,21 @@ export type Difference = z.infer<typeof difference>
 export const declarationRoutes = {
   'POST /declarations': {
     id: 'applyDeclarations',
-    summary: 'Compare a file of declarations with the cluster, and apply the differences unless one has a problem',
+    summary: 'Compare a declarations file with the cluster and apply the differences, unless any of them has a problem',
     exposes: 'change',
-    input: z.strictObject({ text: z.string().describe('The file, in YAML or JSON; at most 2 MiB.'), dryRun: z.boolean().default(false) }),
+    input: z.strictObject({
+      text: z.string().describe('Contents of the declarations file, in YAML or JSON. At most 2 MiB.'),
+      dryRun: z.boolean().default(false),
+    }),
     output: z.object({
       differences: z.array(difference),
-      unchanged: z.int().describe('The number of entries without a difference.'),
+      unchanged: z.int().describe('Number of entries that already match the cluster.'),
       notes: z
         .array(z.string())
         .optional()
-        .describe('What stays although the file lacks it, and ACLs that are taken literally. Brokers before 0.7.0 send none.'),
+        .describe(
+          'Notes on what remains in the cluster although the file omits it, and on ACLs that are interpreted literally but were probably meant differently. Absent before 0.7.0.',
+        ),
     }),
   },
 } as const satisfies Routes

@@ -6,15 +6,20 @@ import type { Routes } from './route.ts'
 const sql = z
   .string()
   .min(1, { error: 'the query is empty' })
-  .max(20_000, { error: 'a query has at most 20,000 characters' })
+  .max(20_000, { error: 'the query must be at most 20,000 characters long' })
   .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' })
-const from = z.enum(['earliest', 'latest']).default('earliest').describe('Where it begins in a source that it has not read before.')
-const onError = z.enum(['list', 'stop']).describe('What a failed record does: it is listed in `TOPIC.errors`, or it stops the topic.')
+const from = z
+  .enum(['earliest', 'latest'])
+  .default('earliest')
+  .describe('Where to start reading a source topic that the derived topic has not read before.')
+const onError = z
+  .enum(['list', 'stop'])
+  .describe('How to handle a record that fails: `list` skips it and logs it in `TOPIC.errors`, and `stop` stops the derived topic.')
 const skipFiltered = z
   .boolean()
   .optional()
   .describe(
-    'True: a record that yields no row never becomes a tombstone. False: it may, without a warning. A later query keeps the choice.',
+    'If true, a source record that produces no row never results in a tombstone. If false, it may, and no warning is given. The choice persists when the query is changed.',
   )
 const named = z.strictObject({ topic: topicName })
 const columns = z.array(z.object({ name: z.string(), type: z.string() }))
@@ -25,23 +30,23 @@ const failure = z.object({
   source: z.string(),
   partition: z.int(),
   offset: z.int(),
-  kind: z.string().describe('unreadable, schema, type, expression, json, size, key or timestamp.'),
+  kind: z.string().describe('Type of failure: unreadable, schema, type, expression, json, size, key or timestamp.'),
   field: z.string().nullable(),
-  detail: z.string().nullable().describe('From the source record, if the caller may read it and it is still there.'),
+  detail: z.string().nullable().describe('Details from the source record, if it still exists and the caller may read it.'),
 })
 export type DerivedFailure = z.infer<typeof failure>
 
 const derived = z.object({
   name: z.string(),
   state: z.enum(['running', 'paused', 'stopped']),
-  problem: z.string().nullable().describe('Why it has stopped, or what holds it up.'),
-  sql: z.string().nullable().describe('Null for a caller who may not see the configs of the topic.'),
+  problem: z.string().nullable().describe('Why the derived topic has stopped or is blocked.'),
+  sql: z.string().nullable().describe("The query. Null if the caller may not describe the topic's configs."),
   owner: z.string(),
   onError,
   sources: z.array(z.object({ name: z.string(), lag: z.int().nullable(), failed: z.int().nullable() })),
-  lag: z.int().nullable().describe('Offsets of the sources that it has still to read. Null if that is not known now.'),
-  failed: z.int().nullable().describe('Records of these sources that are listed as failed.'),
-  warnings: warnings.describe('What it may lack, and what it leaves out.'),
+  lag: z.int().nullable().describe('Number of source offsets that remain to be read. Null if currently unknown.'),
+  failed: z.int().nullable().describe('Number of source records that were logged as failed.'),
+  warnings: warnings.describe('Warnings about data that the derived topic omits or may be missing.'),
 })
 export type DerivedTopic = z.infer<typeof derived>
 
@@ -51,9 +56,11 @@ const trial = z.object({
   columns,
   records: z.array(z.object({ key: z.string().nullable(), value: z.string().nullable(), timestamp: z.int() })),
   failures: z.array(failure),
-  read: z.int().describe('The number of source records that were tried: the first ones of each source.'),
+  read: z.int().describe('Number of source records tested, taken from the start of each source.'),
   warnings,
-  conflicts: warnings.describe('With `alters`: the warnings about topics that read a field which the query drops or gives another type.'),
+  conflicts: warnings.describe(
+    'With `alters`: warnings about downstream topics that read a field that the new query drops or changes to another type.',
+  ),
 })
 export type DerivedTrial = z.infer<typeof trial>
 
@@ -61,76 +68,76 @@ const definition = {
   sql,
   from,
   skipFiltered,
-  partitions: z.int32().min(1).optional().describe('Default: the most that a source has.'),
+  partitions: z.int32().min(1).optional().describe('Number of partitions. Defaults to the highest partition count among the sources.'),
   configs: configs.default({}),
 }
 
 export const derivedRoutes = {
   'GET /derived-topics': {
     id: 'listDerivedTopics',
-    summary: 'The derived topics with their state and lag',
+    summary: 'List derived topics with their state and lag',
     exposes: 'view',
-    input: z.strictObject({ topic: topicName.optional().describe('Only this one, if it is derived.') }),
+    input: z.strictObject({ topic: topicName.optional().describe('Return only this topic, if it is a derived topic.') }),
     output: z.object({ topics: z.array(derived) }),
   },
   'POST /derived-topics': {
     id: 'createDerivedTopic',
-    summary: 'Create a topic that gets the rows of a query over other topics, each exactly once',
+    summary: 'Create a derived topic: a continuous SQL query over other topics that writes each result row exactly once',
     exposes: 'change',
     input: z.strictObject({ name: topicName, ...definition, onError: onError.default('list') }),
     output: z.object({ name: z.string(), partitions: z.int(), configs, columns, warnings }),
   },
   'POST /derived-topic-trials': {
     id: 'tryDerivedTopic',
-    summary: 'Check the query of a derived topic, and run it over the first records of its sources',
+    summary: "Validate a derived topic's query and test it on the first records of its sources",
     exposes: 'records',
     input: z.strictObject({
       ...definition,
-      alters: topicName.optional().describe('Try it as the next query of this derived topic.'),
-      limit: z.int().min(1).max(100).default(10).describe('Of records, and of failures.'),
+      alters: topicName.optional().describe("Test the query as a replacement for this derived topic's current query."),
+      limit: z.int().min(1).max(100).default(10).describe('Maximum number of records to return, and also of failures.'),
     }),
     output: trial,
   },
   'GET /derived-topics/:topic': {
     id: 'describeDerivedTopic',
-    summary: 'The query, the state and the lag of a derived topic',
+    summary: "Get a derived topic's query, state and lag",
     exposes: 'view',
     input: named,
     output: derived,
   },
   'GET /derived-topics/:topic/errors': {
     id: 'listDerivedErrors',
-    summary: 'The last source records that have failed, the newest first',
+    summary: 'List the most recent failed source records, newest first',
     exposes: 'records',
     input: named.extend({ limit: z.int().min(1).max(100).default(20) }),
     output: z.object({ failures: z.array(failure) }),
   },
   'PATCH /derived-topics/:topic': {
     id: 'alterDerivedTopic',
-    summary: 'Set another query for the records that follow, or what failed records do. A stopped topic runs again',
+    summary: 'Change the query for subsequent records, or the error handling; a stopped derived topic resumes',
     exposes: 'change',
     input: named.extend({ sql: sql.optional(), from, onError: onError.optional(), skipFiltered }),
     output: derived.extend({ configs }),
   },
   'POST /derived-topics/:topic/pause': {
     id: 'pauseDerivedTopic',
-    summary: 'Let a derived topic read no more records for now',
+    summary: 'Pause a derived topic',
     exposes: 'change',
     input: named,
     output: derived,
   },
   'POST /derived-topics/:topic/resume': {
     id: 'resumeDerivedTopic',
-    summary: 'Let a paused or stopped derived topic go on',
+    summary: 'Resume a paused or stopped derived topic',
     exposes: 'change',
     input: named.extend({
-      skipLost: z.boolean().default(false).describe('Go on without the records that were deleted before it has read them.'),
+      skipLost: z.boolean().default(false).describe('Skip source records that were deleted before the derived topic read them.'),
     }),
     output: derived,
   },
   'DELETE /derived-topics/:topic': {
     id: 'detachDerivedTopic',
-    summary: 'Remove the query of a derived topic, which becomes an ordinary topic with the same records',
+    summary: "Remove a derived topic's query, turning it into a regular topic with the same records",
     exposes: 'change',
     input: named,
     output: done,

@@ -22,61 +22,77 @@ const request = z.strictObject({
     .min(1)
     .max(erasedKeysMax)
     .optional()
-    .describe('The records with one of these keys. Those of a database count without their schema. Give either this or `where`.'),
+    .describe(
+      'Erase the records with any of these keys. In a CDC topic, keys are compared without their schema. Specify either `keys` or `where`.',
+    ),
   where: text
     .min(1)
     .max(90_000)
-    .refine(given => !given.includes('\0'), { error: 'must have no NUL' })
+    .refine(given => !given.includes('\0'), { error: 'must not contain NUL' })
     .optional()
-    .describe("The records for which this condition in DuckDB's SQL is true."),
+    .describe('Erase the records that match this condition, in DuckDB SQL.'),
 })
 
-const warnings = z.array(z.string()).describe('Those of the query. They may say that the condition could not see some records.')
+const warnings = z
+  .array(z.string())
+  .describe('Warnings from the query that selects the records. They may report records that the condition could not evaluate.')
 
-const sideEffects = z.array(z.string()).describe('What else the erasure takes away.')
+const sideEffects = z.array(z.string()).describe('What else the erasure removes, in addition to the selected records.')
 
 const preview = z.object({
   records: z.int(),
   partitions: z.array(z.object({ partition: z.int(), records: z.int(), firstOffset: z.int(), lastOffset: z.int() })),
-  quarantined: z.int().describe('Objects in the quarantine that the erasure deletes, because they cannot be searched.'),
+  quarantined: z.int().describe('Number of quarantined objects that the erasure would delete because they cannot be searched.'),
   warnings,
   sideEffects,
-  notReached: z.array(z.string()).describe('Copies that the erasure could not delete, as of now.'),
+  notReached: z.array(z.string()).describe('Copies of the records that the erasure would currently be unable to delete.'),
 })
 export type ErasurePreview = z.infer<typeof preview>
 
 const erasure = z.object({
   id: z.string(),
-  topic: z.string().describe('Its name at the request.'),
+  topic: z.string().describe("The topic's name at the time of the request."),
   condition: z
     .enum(['key', 'where', 'restore', 'source'])
-    .describe('`restore`: it repeats the erasures that a restored backup lacked. `source`: it follows an erasure in a source.'),
+    .describe(
+      'How the records were selected. `restore`: the erasure reapplies erasures that were missing from a restored backup. `source`: it propagates an erasure from a source topic.',
+    ),
   records: z.int(),
-  queryWarnings: z.int().describe('The number of warnings of the query that has selected the records.'),
+  queryWarnings: z.int().describe('Number of warnings from the query that selected the records.'),
   requestedBy: z.string(),
   requestedAt: z.int().describe('Unix milliseconds.'),
-  step: z.enum(['rows', 'history', 'lanes', 'done']).describe('From `history` on, consumers and queries no longer get the records.'),
-  waitsFor: z.string().nullable().describe('What holds the step up.'),
+  step: z
+    .enum(['rows', 'history', 'lanes', 'done'])
+    .describe(
+      'The current step. From `history` onward, consumers and queries no longer see the records. `lanes` is the step for the write-ahead logs.',
+    ),
+  waitsFor: z.string().nullable().describe('What the current step is waiting for.'),
   endedAt: z
     .int()
     .nullable()
-    .describe('When the last object with the records was deleted, in Unix milliseconds. With it, this is the receipt.'),
+    .describe(
+      'When the last object containing the records was deleted, in Unix milliseconds. Once it is set, the erasure is complete and this response is its receipt.',
+    ),
   lastByte: z
     .object({ state: z.enum(['gone', 'expiring', 'kept', 'unknown']), at: z.int().nullable() })
     .nullable()
     .describe(
-      'In a receipt: whether the bucket still has deleted objects, as versions or by soft delete, and when they go. `kept` is for good.',
+      'For a completed erasure: whether the bucket still holds deleted objects through versioning or soft delete, and when they expire. `kept` means that they never expire.',
     ),
   sideEffects,
   mirrors: z
     .array(
-      z.object({ clusterId: z.string(), link: z.string(), isErased: z.boolean().describe('Whether it has a receipt with the same id.') }),
+      z.object({
+        clusterId: z.string(),
+        link: z.string(),
+        isErased: z.boolean().describe('Whether the mirror has completed an erasure with the same id.'),
+      }),
     )
-    .describe('The mirrors of the topic in other clusters, as their links have last reported.'),
+    .describe('Mirrors of the topic in other clusters, as last reported by their links.'),
   derived: z
     .array(z.object({ topic: z.string(), id: z.string(), records: z.int() }))
-    .describe('In a receipt: the erasures of the rows that its records have yielded in derived topics.'),
-  notReached: z.array(z.string()).describe('In a receipt: copies that the erasure cannot delete.'),
+    .describe('For a completed erasure: the erasures of rows that derived topics had produced from the erased records.'),
+  notReached: z.array(z.string()).describe('For a completed erasure: copies of the records that it cannot delete.'),
 })
 export type Erasure = z.infer<typeof erasure>
 
@@ -90,23 +106,26 @@ export const erasureRoutes = {
   },
   'POST /topics/:topic/erasures': {
     id: 'eraseRecords',
-    summary: 'Begin to remove records from a topic, its tables and all other objects of the store',
+    summary: 'Start erasing records from a topic, its tables and all other objects in the object store',
     exposes: 'change',
     input: request,
     output: erasure.extend({ warnings }),
   },
   'GET /topics/:topic/erasures': {
     id: 'listErasures',
-    summary: 'The erasures of a topic that are under way, and the last receipts',
+    summary: "List a topic's erasures in progress, and the receipts of the most recently completed ones",
     exposes: 'records',
-    input: z.strictObject({ topic: topicName, limit: z.int().min(1).max(1000).default(100).describe('Of receipts.') }),
+    input: z.strictObject({
+      topic: topicName,
+      limit: z.int().min(1).max(1000).default(100).describe('Maximum number of completed erasures to return.'),
+    }),
     output: z.object({ erasures: z.array(erasure) }),
   },
   'GET /topics/:topic/erasures/:id': {
     id: 'describeErasure',
-    summary: 'The progress of an erasure, or its receipt',
+    summary: 'Get the progress of an erasure, or its receipt if it is complete',
     exposes: 'records',
-    input: z.strictObject({ topic: topicName, id: z.string().regex(/^[\w-]{1,22}$/, { error: 'is no id of an erasure' }) }),
+    input: z.strictObject({ topic: topicName, id: z.string().regex(/^[\w-]{1,22}$/, { error: 'is not a valid erasure id' }) }),
     output: erasure,
   },
 } as const satisfies Routes

@@ -6,11 +6,13 @@ import type { Routes } from './route.ts'
 const groupSummary = z.object({
   id: z.string(),
   type: z.enum(['classic', 'consumer', 'share', 'streams']),
-  protocolType: z.string().describe('Of a classic group: `consumer`, `connect` or another; empty if it only commits offsets.'),
-  state: z.string().describe("Kafka's name, such as Stable or Empty."),
+  protocolType: z
+    .string()
+    .describe('Protocol type of a classic group, such as `consumer` or `connect`. Empty if the group only commits offsets.'),
+  state: z.string().describe('Kafka group state, such as Stable or Empty.'),
   members: z.int(),
-  topics: z.array(z.string()).describe('Those with offsets or assignments.'),
-  lag: z.int().nullable().describe('Records, over all partitions; null if it is known for none.'),
+  topics: z.array(z.string()).describe('Topics for which the group has committed offsets or assignments.'),
+  lag: z.int().nullable().describe('Total lag in records across all partitions. Null if it is unknown for every partition.'),
 })
 export type GroupSummary = z.infer<typeof groupSummary>
 
@@ -29,12 +31,14 @@ const partitionLag = z.object({
   offset: offset.nullable().describe('The committed offset, or the start offset of a share group; null if there is none.'),
   startOffset: offset.nullable(),
   endOffset: offset.nullable(),
-  lag: z.int().nullable().describe('Offsets up to the end; from `startOffset` if nothing is committed.'),
+  lag: z.int().nullable().describe('End offset minus the committed offset, or minus `startOffset` if nothing is committed.'),
   lagSeconds: z
     .number()
     .nullable()
-    .describe('The age of the oldest record that is not consumed; null if the caller may not read it, or if that takes long.'),
-  member: z.string().nullable().describe('The id of a member to which it is assigned.'),
+    .describe(
+      'Age of the oldest unconsumed record, in seconds. Null if the caller may not read the record, or if reading it takes too long.',
+    ),
+  member: z.string().nullable().describe('Id of a member to which the partition is assigned.'),
 })
 export type PartitionLag = z.infer<typeof partitionLag>
 
@@ -43,20 +47,25 @@ const lagCause = z.object({
   topic: z.string(),
   message: z.string(),
   advice: z.string(),
-  isFault: z.boolean().optional().describe('False if a healthy group can have this cause too.'),
+  isFault: z.boolean().optional().describe('False if this cause can also occur in a healthy group.'),
 })
 export type LagCause = z.infer<typeof lagCause>
 
 const groupDetail = groupSummary.extend({
   members: z.array(member),
   assignor: z.string(),
-  lagSeconds: z.number().nullable().describe('The largest of its partitions.'),
-  causes: z.array(lagCause).optional().describe('Why it is behind, at most one for each topic; absent if a broker could not be asked.'),
+  lagSeconds: z.number().nullable().describe("Maximum `lagSeconds` across the group's partitions."),
+  causes: z
+    .array(lagCause)
+    .optional()
+    .describe('Why the group is lagging, with at most one cause per topic. Absent if a broker could not be queried.'),
   partitions: z.array(partitionLag),
   uncommitted: z
     .array(z.object({ topic: z.string(), partitions: z.array(partition) }))
     .optional()
-    .describe('The partitions without a commit, of topics in which its consumers have committed. A restart can skip records there.'),
+    .describe(
+      'Partitions without a committed offset, in topics where the group has committed other offsets. A consumer restart can skip records in them.',
+    ),
 })
 export type GroupDetail = z.infer<typeof groupDetail>
 
@@ -65,38 +74,40 @@ const group = z.strictObject({ group: kafkaString })
 export const groupRoutes = {
   'GET /groups': {
     id: 'listGroups',
-    summary: 'All groups that the caller may see, by id, with their lag',
+    summary: 'List the groups visible to the caller, sorted by id, with their lag',
     exposes: 'view',
-    input: z.strictObject({ topic: topicName.optional().describe('Only the groups of this topic, with their lag in it.') }),
+    input: z.strictObject({
+      topic: topicName.optional().describe('Return only the groups that consume this topic, with their lag for this topic.'),
+    }),
     output: z.object({ groups: z.array(groupSummary) }),
   },
   'GET /groups/:group': {
     id: 'describeGroup',
-    summary: 'A group with its members and the lag of each partition',
+    summary: 'Describe a group, with its members and per-partition lag',
     exposes: 'view',
     input: group,
     output: groupDetail,
   },
   'DELETE /groups/:group': {
     id: 'deleteGroup',
-    summary: 'Delete a group without members, and its offsets',
+    summary: 'Delete an empty group and its offsets',
     exposes: 'change',
     input: group,
     output: done,
   },
   'POST /groups/:group/reset': {
     id: 'resetOffsets',
-    summary: 'Set the offsets of a group without members, or preview that',
+    summary: 'Reset the offsets of an empty group, or preview the reset',
     exposes: 'change',
     input: group.extend({
-      topic: topicName.optional().describe('By default all topics in which the group has offsets.'),
-      partitions: z.array(partition).min(1).max(100_000).optional().describe('Of `topic`; by default all.'),
+      topic: topicName.optional().describe('Topic to reset. Defaults to all topics for which the group has offsets.'),
+      partitions: z.array(partition).min(1).max(100_000).optional().describe('Partitions of `topic` to reset. Defaults to all.'),
       to: z
         .union([z.enum(['earliest', 'latest']), z.strictObject({ offset }), z.strictObject({ time }), z.strictObject({ shift: z.int() })], {
           error: 'must be "earliest", "latest", {"offset": n}, {"time": t} or {"shift": n}',
         })
-        .describe('An offset outside of a partition becomes its start or end.'),
-      preview: z.boolean().default(false).describe('Change nothing.'),
+        .describe('Position to reset to. An out-of-range offset is clamped to the start or end of the partition.'),
+      preview: z.boolean().default(false).describe('Return the new offsets without applying them.'),
     }),
     output: z.object({
       isApplied: z.boolean(),
@@ -105,7 +116,7 @@ export const groupRoutes = {
   },
   'DELETE /groups/:group/topics/:topic': {
     id: 'deleteGroupOffsets',
-    summary: 'Delete the offsets of a group in a topic that it no longer reads',
+    summary: "Delete a group's offsets for a topic that it no longer consumes",
     exposes: 'change',
     input: group.extend({ topic: topicName }),
     output: done,

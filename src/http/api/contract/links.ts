@@ -4,41 +4,48 @@ import { done, nothing, offset, topicName } from './route.ts'
 import type { Routes } from './route.ts'
 import { aclList } from './security.ts'
 
-const linkName = z.string().regex(/^\w[\w-]{0,63}$/, { error: 'the name of a link has 1 to 64 letters, digits, "_" and "-"' })
+const linkName = z.string().regex(/^\w[\w-]{0,63}$/, { error: 'a link name must be 1 to 64 letters, digits, "_" or "-"' })
 export const PATTERNS_LENGTH_MAX = 16_384
 const patterns = z.string().max(PATTERNS_LENGTH_MAX)
 const ofLink = z.strictObject({ link: linkName })
 const topics = z.array(topicName).min(1).max(10_000)
 
 const settings = {
-  bootstrap: z.string().min(1).max(4096).describe('Brokers of the source: host:port, with commas.'),
+  bootstrap: z.string().min(1).max(4096).describe('Bootstrap servers of the source cluster, as a comma-separated list of host:port.'),
   commandConfig: z
     .string()
     .regex(/^[\w.-]{1,200}\.properties$/, {
-      error: 'must be the name of a .properties file in link.config.dir of the brokers, without a folder',
+      error: "must be the name of a .properties file in the brokers' link.config.dir, without a directory",
     })
-    .describe('The client.properties with the settings of TLS and SASL, which each broker has in link.config.dir.'),
+    .describe('Name of the client.properties file with the TLS and SASL settings. Every broker must have it in link.config.dir.'),
   schemaRegistry: z
     .string()
     .max(4096)
     .regex(/^(?:https?:\/\/[^\s@?#,]+(?:,\s*(?=h)|$))*$/, {
-      error: 'must have the form http://host:port; credentials belong into the file of --command-config',
+      error: 'must have the form http://host:port; put credentials in the --command-config file',
     })
     .describe(
-      "The source's schema registry, which is copied: URLs with commas, or empty for none. Default: schema.registry.url in that file.",
+      'Comma-separated URLs of the source schema registry to copy, or empty for none. Defaults to schema.registry.url in the `commandConfig` file.',
     ),
   topics: patterns
     .min(1)
-    .describe('Regular expressions for whole names, with commas. The last one that fits decides, and ! before it excludes.'),
-  groups: patterns.describe('The same for the groups whose offsets are copied; empty for none.'),
-  maxBytesPerSecond: z.int().min(1024).describe('The most that all brokers together fetch.'),
-  forward: z.boolean().describe('Whether producers of mirrors are passed on to the source. Otherwise they are refused.'),
+    .describe(
+      'Topics to mirror, as comma-separated regular expressions that match whole names. The last match wins, and a leading ! excludes topics.',
+    ),
+  groups: patterns.describe('Groups whose offsets are copied, in the same syntax as `topics`. Empty for none.'),
+  maxBytesPerSecond: z
+    .int()
+    .min(1024)
+    .describe('Maximum fetch rate from the source cluster, in bytes per second, for all brokers combined.'),
+  forward: z
+    .boolean()
+    .describe('Whether produce requests for mirror topics are forwarded to the source cluster. If false, they are rejected.'),
 }
 
 const applications = z
   .array(z.string().min(1).max(1000))
   .max(1000)
-  .describe('Groups of the source. They and all their topics are added to the patterns.')
+  .describe('Groups in the source cluster. These groups and all their topics are added to the `groups` and `topics` patterns.')
 
 const newLink = z.strictObject({
   ...settings,
@@ -53,68 +60,86 @@ const newLink = z.strictObject({
 
 const mirror = z.object({
   name: z.string(),
-  state: z.enum(['copying', 'paused', 'stopped', 'promoting', 'promoted', 'skipped']).describe('skipped: the topic has no mirror.'),
+  state: z
+    .enum(['copying', 'paused', 'stopped', 'promoting', 'promoted', 'skipped'])
+    .describe('State of the mirror topic. `skipped` means that the source topic is not mirrored.'),
   partitions: z.int(),
-  lag: z.int().nullable().describe('Offsets up to the ends of the source, also behind open transactions. Null if they are not known.'),
+  lag: z
+    .int()
+    .nullable()
+    .describe(
+      "Number of offsets behind the source's end offsets, including records after open transactions. Null if the end offsets are unknown.",
+    ),
   lastWriteAt: z
     .int()
     .nullable()
-    .describe('When a producer has last written to the source directly, as far as the present leaders have seen.'),
-  groupsAtSource: z.array(z.string()).describe('Groups with offsets in the topic that have members at the source.'),
+    .describe('When a producer last wrote directly to the source topic, as observed by the current leaders, in Unix milliseconds.'),
+  groupsAtSource: z.array(z.string()).describe('Groups that have offsets for this topic and still have members in the source cluster.'),
   problem: z.string().nullable(),
 })
 
 const application = z.object({
-  name: z.string().describe('Its group.'),
+  name: z.string().describe("The application's group id."),
   kind: z.enum(['consumer', 'streams', 'connect']),
-  topics: z.array(z.string()).describe('Those that it reads, and the internal topics of Kafka Streams or Connect.'),
-  missing: z.array(z.string()).describe('Those of them that no link copies.'),
-  halted: z.array(z.string()).describe('Those whose mirror is stopped or paused.'),
-  isReady: z.boolean().describe('Whether it can move. It waits for mirrors that are behind.'),
+  topics: z.array(z.string()).describe('Topics that the application reads, plus its internal Kafka Streams or Connect topics.'),
+  missing: z.array(z.string()).describe("The application's topics that no link mirrors."),
+  halted: z.array(z.string()).describe("The application's topics whose mirror is stopped or paused."),
+  isReady: z
+    .boolean()
+    .describe(
+      'Whether the application can be migrated: `missing` and `halted` are empty. Mirror lag does not count, because the application waits for its mirrors to catch up.',
+    ),
 })
 
 const linkStatus = z.object({
   name: z.string(),
-  clusterId: z.string().describe('That of the source.'),
+  clusterId: z.string().describe('Id of the source cluster.'),
   ...settings,
   commandConfig: settings.commandConfig.nullable(),
   schemaRegistry: z.string().nullable(),
   maxBytesPerSecond: settings.maxBytesPerSecond.nullable(),
   paused: z.boolean(),
   createdAt: z.int(),
-  problem: z.string().nullable().describe('Why new topics, schemas or the offsets of groups are not copied.'),
+  problem: z.string().nullable().describe('Why new topics, schemas or group offsets are not being copied.'),
   mirrors: z.array(mirror),
   copiedGroups: z.array(z.object({ name: z.string(), sourceState: z.string().nullable(), topics: z.array(z.string()) })),
-  applications: z.array(application).describe('Those of the source that have a topic of the link.'),
-  warnings: z.array(z.object({ topic: z.string(), message: z.string() })).describe('About topics of the source outside the link.'),
+  applications: z.array(application).describe("Applications in the source cluster that use at least one of the link's topics."),
+  warnings: z
+    .array(z.object({ topic: z.string(), message: z.string() }))
+    .describe('Warnings about source topics that the link does not include.'),
   copiedSchemas: z
-    .object({ subjects: z.int(), versions: z.int(), warnings: z.array(z.string()).describe('Settings and the like that are not copied.') })
+    .object({
+      subjects: z.int(),
+      versions: z.int(),
+      warnings: z.array(z.string()).describe('Warnings about registry settings and other items that are not copied.'),
+    })
     .nullable()
-    .describe('What the registry of the source has. Null until all of it was compared once.'),
+    .describe('Contents of the source schema registry. Null until the first full comparison has finished.'),
 })
 export type LinkStatus = z.infer<typeof linkStatus>
 
 const promoted = z.array(
   z.object({
     name: z.string(),
-    ends: z.array(offset).describe('By partition: the offset up to which the source was copied.'),
-    missing: z.int().describe('Offsets that the source is known to have beyond these.'),
-    isSourceKnown: z.boolean().describe('False if the source has not answered: more may be missing.'),
-    mayCutTransactions: z.boolean().describe('Whether the topic may have a part of a transaction whose other records are missing.'),
+    ends: z.array(offset).describe('For each partition, the offset up to which the source was copied.'),
+    missing: z.int().describe('Number of offsets known to exist in the source beyond `ends`.'),
+    isSourceKnown: z.boolean().describe('False if the source cluster did not respond, in which case more records may be missing.'),
+    mayCutTransactions: z.boolean().describe('Whether the topic may contain a partial transaction whose other records are missing.'),
   }),
 )
 
 export const linkRoutes = {
   'GET /links': {
     id: 'listLinks',
-    summary: 'The links to other clusters; needs DESCRIBE on the cluster',
+    summary: 'List links to other clusters; requires DESCRIBE on the cluster',
     exposes: 'view',
     input: nothing,
     output: z.object({ links: z.array(linkStatus) }),
   },
   'POST /links': {
     id: 'createLink',
-    summary: 'Mirror topics of another cluster, with their offsets; needs ALTER on the cluster, as all changes of links do',
+    summary:
+      'Create a link that mirrors topics from another cluster, preserving offsets; like all link changes, requires ALTER on the cluster',
     exposes: 'change',
     input: newLink.extend({ name: linkName }),
     output: linkStatus,
@@ -122,7 +147,7 @@ export const linkRoutes = {
   'POST /link-checks': {
     id: 'checkLink',
     summary:
-      'What a link would copy, what would not carry over, and what that takes. Nothing is changed, but it needs the rights for a link',
+      'Preview what a link would and would not copy, with time and cost estimates; changes nothing, but requires the same permissions as creating a link',
     exposes: 'change',
     input: newLink,
     output: z.object({
@@ -130,25 +155,33 @@ export const linkRoutes = {
       brokers: z.int(),
       topics: z.array(z.object({ name: z.string(), partitions: z.int(), offsets: z.number().nullable(), bytes: z.number().nullable() })),
       groups: z.int(),
-      applications: z.array(application).describe('Those that have one of these topics.'),
+      applications: z.array(application).describe('Applications that use at least one of these topics.'),
       schemaRegistry: z.string().nullable(),
-      subjects: z.int().nullable().describe('In that registry.'),
+      subjects: z.int().nullable().describe('Number of subjects in the source schema registry.'),
       findings: z.array(z.object({ topic: z.string().nullable(), severity: z.enum(['error', 'warning']), message: z.string() })),
-      bytes: z.number().nullable().describe("Of the leaders' logs. Null without DESCRIBE on the source's cluster."),
-      copySeconds: z.number().nullable().describe('If each broker copies 50 MB/s, within maxBytesPerSecond, and nothing new is written.'),
-      storage: z.array(z.object({ store: z.string(), monthlyDollars: z.number() })).describe('If the tables are as large as the logs.'),
+      bytes: z
+        .number()
+        .nullable()
+        .describe('Total size of the leader replicas in the source, in bytes. Null without DESCRIBE on the source cluster.'),
+      copySeconds: z
+        .number()
+        .nullable()
+        .describe('Estimated copy time in seconds, assuming 50 MB/s per broker, limited by maxBytesPerSecond, and no new writes.'),
+      storage: z
+        .array(z.object({ store: z.string(), monthlyDollars: z.number() }))
+        .describe('Estimated monthly storage cost per object store, assuming that the tables are as large as the source logs.'),
     }),
   },
   'GET /links/:link/acls': {
     id: 'listSourceAcls',
-    summary: "The ACLs of the source for the link's topics and groups, and for transactional ids, as POST /acls takes them",
+    summary: "List the source cluster's ACLs for the link's topics and groups, and for transactional ids, in the format of POST /acls",
     exposes: 'records',
     input: ofLink,
     output: aclList,
   },
   'GET /links/:link': {
     id: 'describeLink',
-    summary: 'A link with the lag of its mirrors, and its groups',
+    summary: 'Describe a link, with its mirror lag and its groups',
     exposes: 'view',
     input: ofLink,
     output: linkStatus,
@@ -172,32 +205,34 @@ export const linkRoutes = {
   },
   'POST /links/:link/restart': {
     id: 'restartMirrors',
-    summary: 'Let mirrors that have stopped try again',
+    summary: 'Restart stopped mirrors',
     exposes: 'change',
     input: ofLink.extend({
       topics,
-      skipLost: z.boolean().default(false).describe('Go on without the records that the source has deleted, or that cannot be copied.'),
+      skipLost: z.boolean().default(false).describe('Skip records that the source has deleted or that cannot be copied.'),
     }),
     output: done,
   },
   'POST /links/:link/promote': {
     id: 'promoteMirrors',
-    summary: 'Make ordinary topics of mirrors, all of them or none',
+    summary: 'Promote mirrors to regular topics, either all of them or none',
     exposes: 'change',
     input: ofLink.extend({
       topics,
       force: z
         .boolean()
         .default(false)
-        .describe('Also if the source is gone, ahead, or has other producers, or if that parts an application.'),
+        .describe(
+          "Promote even if the source is unreachable, is ahead or still has other producers, or if some of an application's topics would remain at the source.",
+        ),
     }),
     output: z.object({ topics: promoted }),
   },
   'DELETE /links/:link': {
     id: 'deleteLink',
-    summary: 'Delete a link; its topics stay',
+    summary: 'Delete a link and keep its topics',
     exposes: 'change',
-    input: ofLink.extend({ force: z.boolean().default(false).describe('Promote its mirrors by force first.') }),
+    input: ofLink.extend({ force: z.boolean().default(false).describe("Force-promote the link's mirrors first.") }),
     output: z.object({ promoted }),
   },
 } as const satisfies Routes

@@ -6,9 +6,9 @@ import type { Route } from './route.ts'
 import { routesBySubject } from './routes.ts'
 
 const exposures = {
-  view: 'Served unless http.api is off.',
-  records: 'Needs authentication, a loopback address, or http.api = read or write.',
-  change: 'Needs authentication, a loopback address, or http.api = write.',
+  view: 'Available unless http.api is off.',
+  records: 'Requires authentication, a loopback address, or http.api = read or write.',
+  change: 'Requires authentication, a loopback address, or http.api = write.',
 }
 
 export function* openApiDocument(): Generator<void, object> {
@@ -23,7 +23,7 @@ export function* openApiDocument(): Generator<void, object> {
   }
   return {
     openapi: '3.1.0',
-    info: { title: 'Bayou', version: packageVersion(), description: 'Every broker answers for the whole cluster.' },
+    info: { title: 'Bayou', version: packageVersion(), description: 'Any broker can serve requests for the whole cluster.' },
     // The URL is relative to this document, so that it also works behind a path prefix.
     servers: [{ url: '.' }],
     security: [{}, { basic: [] }, { bearer: [] }],
@@ -48,7 +48,7 @@ function operationOf(method: string, path: string, { id, summary, exposes, input
     required: required.filter(name => !isInPath(name)),
   }
   const description = isStream
-    ? 'Server-sent events whose data has this schema. The last one is called `end`, or `error` with a Problem.'
+    ? 'Server-sent events whose data has this schema. The last event is named `end`, or `error` with a Problem as its data.'
     : 'Success.'
   return {
     operationId: id,

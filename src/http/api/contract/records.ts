@@ -8,21 +8,24 @@ import { schemaType } from './schemas.ts'
 const unicode = z.string().refine(text => text.isWellFormed(), { error: 'must be valid Unicode' })
 const bytes = z
   .union([unicode, z.strictObject({ base64: z.base64() }), z.null()], { error: 'must be a string, {"base64": "…"} or null' })
-  .describe('A string if the bytes are valid UTF-8, otherwise an object with their Base64.')
+  .describe('A string if the bytes are valid UTF-8, otherwise an object with the Base64-encoded bytes.')
 export type Bytes = z.infer<typeof bytes>
 
 const decoded = z
   .object({
-    schema: z.string().nullable().describe('The id or GUID of the schema. Null if the subject of the topic was not found.'),
-    type: schemaType.nullable().describe('Null if the schema was not found.'),
+    schema: z.string().nullable().describe("Schema id or GUID. Null if the topic's subject was not found."),
+    type: schemaType.nullable().describe('Schema type. Null if the schema was not found.'),
     subject: z
       .string()
       .nullable()
-      .describe('The bayou.value.subject of the topic, if the schema is its latest version and no id has named it.'),
-    json: z.string().nullable().describe('A JSON text, so that its numbers keep all their digits. Null if there is an error.'),
+      .describe("The topic's bayou.value.subject, if the record has no schema id and was decoded with that subject's latest version."),
+    json: z
+      .string()
+      .nullable()
+      .describe('The decoded data as a JSON string, which preserves numeric precision. Null if there is an error.'),
     error: z.string().nullable(),
   })
-  .describe('Only with `decode`, and if the bytes name a schema or the topic does.')
+  .describe('Present only with `decode`, and only if the record or the topic specifies a schema.')
 export type Decoded = z.infer<typeof decoded>
 
 const record = z.object({
@@ -32,8 +35,8 @@ const record = z.object({
   key: bytes,
   value: bytes,
   headers: z.array(z.object({ key: z.string(), value: bytes })),
-  valueBytes: z.int().describe('The size of the whole value.'),
-  isTruncated: z.boolean().describe('Whether `truncate` has cut the key, the value, a header or their JSON.'),
+  valueBytes: z.int().describe('Size of the value in bytes, before truncation.'),
+  isTruncated: z.boolean().describe('Whether `truncate` shortened the key, the value, a header or their decoded JSON.'),
   decodedKey: decoded.optional(),
   decodedValue: decoded.optional(),
 })
@@ -46,8 +49,8 @@ export const newRecord = z.strictObject({
     .array(z.strictObject({ key: kafkaString, value: bytes }))
     .max(1000)
     .default([]),
-  partition: partition.optional().describe("By default by the hash of the key, as Java's producer chooses it."),
-  timestamp: z.int().min(0).optional().describe('Unix milliseconds; by default now.'),
+  partition: partition.optional().describe('Target partition. By default, it is chosen by hashing the key, as the Java producer does.'),
+  timestamp: z.int().min(0).optional().describe('Unix milliseconds. Defaults to the current time.'),
 })
 export type NewRecord = z.input<typeof newRecord>
 
@@ -60,80 +63,92 @@ const cursor = z
 /** The input that all reading routes share. At most one of `from`, `offset`, `time` and `cursor` may be set. */
 const reading = z.strictObject({
   topic: topicName,
-  partition: partition.optional().describe('By default all.'),
+  partition: partition.optional().describe('Partition to read. Defaults to all partitions.'),
   from: z.enum(['earliest', 'latest']).optional(),
   offset: offset.optional().describe('Start at this offset in each partition that is read.'),
   time: time.optional(),
   cursor: cursor.optional(),
   isolation: z.enum(['committed', 'uncommitted']).default('committed').describe('`uncommitted` includes open and aborted transactions.'),
-  truncate: z.int().min(1).optional().describe('Cut keys, values and headers to so many bytes.'),
-  decode: z.boolean().default(false).describe('Also return keys and values with a schema as JSON. A search then reads that JSON too.'),
+  truncate: z.int().min(1).optional().describe('Truncate keys, values and headers to this many bytes.'),
+  decode: z
+    .boolean()
+    .default(false)
+    .describe('Also decode keys and values that have a schema, and return them as JSON. A search then also matches the decoded JSON.'),
 })
 
-const leftOut = z.string().optional().describe('What a reading to the end leaves out, because an open transaction holds it back.')
+const leftOut = z.string().optional().describe('Describes the records that a read to the end omits because of an open transaction.')
 
 const searchProgress = {
-  scanned: z.int().describe('Offsets that were searched.'),
-  total: z.int().describe('Offsets from the start of the search to the end that the topic had then.'),
+  scanned: z.int().describe('Number of offsets searched so far.'),
+  total: z.int().describe("Total number of offsets to search, up to the topic's end offsets when the search started."),
   hits: z.int(),
-  cursor: cursor.describe('Continues the search.'),
+  cursor: cursor.describe('Cursor from which to continue the search.'),
 }
 
 export const recordRoutes = {
   'GET /topics/:topic/records': {
     id: 'readRecords',
-    summary: 'A page of records, oldest first; by default from the start, with from=latest the newest ones',
+    summary: 'Read a page of records, oldest first; starts at the beginning by default, and from=latest returns the newest records',
     exposes: 'records',
     input: reading.extend({
       direction: z
         .enum(['forward', 'backward'])
         .optional()
         .describe('`backward` returns the records before the position. It is the default with from=latest.'),
-      limit: z.int().min(1).max(10_000).default(100).describe('A page also ends at about 8 MiB.'),
+      limit: z.int().min(1).max(10_000).default(100).describe('Maximum number of records. A page is also limited to about 8 MiB.'),
     }),
     output: z.object({
       records: z.array(record),
-      next: cursor.describe('The position after the page: for the next page, or to follow from there.'),
-      previous: cursor.describe('The position before the page: with direction=backward for the page before.'),
+      next: cursor.describe('Cursor after this page. Use it to get the next page, or to stream records from there.'),
+      previous: cursor.describe('Cursor before this page. Use it with direction=backward to get the previous page.'),
       hasNext: z.boolean(),
       hasPrevious: z.boolean(),
     }),
   },
   'GET /topics/:topic/records/follow': {
     id: 'followRecords',
-    summary: 'Records as they arrive, by default from now on; the first event has no records and comes when the position is fixed',
+    summary:
+      'Stream records as they arrive, from the current end by default; the first event has no records and is sent once the start position is set',
     exposes: 'records',
     isStream: true,
     input: reading.extend({
-      limit: z.int().min(1).optional().describe('End after so many records.'),
-      untilEnd: z.boolean().default(false).describe('End at the offsets that the topic has now. The default start is then `earliest`.'),
+      limit: z.int().min(1).optional().describe('Stop after this many records.'),
+      untilEnd: z
+        .boolean()
+        .default(false)
+        .describe("Stop at the topic's current end offsets. The start position then defaults to `earliest`."),
     }),
     output: z.object({ records: z.array(record), cursor, warning: leftOut }),
   },
   'GET /topics/:topic/records/search': {
     id: 'searchRecords',
-    summary: 'Records that contain a text, by default from the start; closing the connection stops the search',
+    summary: 'Search for records that contain a string, from the beginning by default; closing the connection stops the search',
     exposes: 'records',
     isStream: true,
     input: reading.extend({
       text: z.string().min(1).max(1000),
       in: z.enum(['all', 'key', 'value', 'headers']).default('all'),
       matchCase: z.boolean().default(false),
-      limit: z.int().min(1).max(10_000).default(100).describe('End after so many hits.'),
+      limit: z.int().min(1).max(10_000).default(100).describe('Stop after this many matches.'),
     }),
     output: z.object({
-      records: z.array(record).describe('New hits; empty in an event that only reports progress.'),
+      records: z.array(record).describe('New matches. Empty in an event that only reports progress.'),
       ...searchProgress,
-      undecoded: z.int().optional().describe('With `decode`: the keys and values that did not decode, and were searched only as bytes.'),
-      end: z.enum(['complete', 'limit']).nullable().describe('Why the search has ended; null before the last event.'),
+      undecoded: z
+        .int()
+        .optional()
+        .describe('With `decode`: the number of keys and values that could not be decoded and were searched only as raw bytes.'),
+      end: z.enum(['complete', 'limit']).nullable().describe('Why the search ended. Null until the last event.'),
       warning: leftOut,
     }),
   },
   'POST /topics/:topic/records': {
     id: 'produceRecords',
-    summary: 'Produce records; the response comes when they are durable',
+    summary: 'Produce records; responds once they are durable',
     exposes: 'change',
     input: z.strictObject({ topic: topicName, records: z.array(newRecord).min(1).max(10_000) }),
-    output: z.object({ records: z.array(z.object({ partition, offset })).describe('In the order of the request.') }),
+    output: z.object({
+      records: z.array(z.object({ partition, offset })).describe('Partition and offset of each record, in request order.'),
+    }),
   },
 } as const satisfies Routes

@@ -25,21 +25,21 @@ export type Routes = Readonly<Record<`${'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELE
 export const kafkaString = z.string().refine(text => text.isWellFormed() && Buffer.byteLength(text) <= 32_767, {
   error: 'must be valid Unicode of at most 32,767 bytes',
 })
-export const topicName = z.string().regex(/^[\w.-]{1,249}$/, { error: 'a topic name has 1 to 249 letters, digits, ".", "_" and "-"' })
+export const topicName = z.string().regex(/^[\w.-]{1,249}$/, { error: 'a topic name must be 1 to 249 letters, digits, ".", "_" or "-"' })
 export const partition = z.int32().min(0)
 export const offset = z.int().min(0)
 export const time = z
   .union([z.int().min(0), z.iso.datetime({ offset: true }), z.iso.date()], {
-    error: 'a time is Unix milliseconds, or ISO 8601 with a zone (2026-12-01T00:00:00Z)',
+    error: 'a time must be Unix milliseconds, or ISO 8601 with a time zone (2026-12-01T00:00:00Z)',
   })
-  .describe('Unix milliseconds, or ISO 8601 with a zone.')
+  .describe('Unix milliseconds, or ISO 8601 with a time zone.')
 export const nothing = z.strictObject({})
 export const done = z.object({})
 
 /** The body of every response with a status from 400 on, and the data of an event called `error`. */
 export const problem = z.object({
   error: z.string(),
-  code: z.string().describe("Kafka's name of the error, or one of the API such as INVALID_INPUT."),
-  hint: z.string().optional().describe('What to do.'),
+  code: z.string().describe('A Kafka error name, or an API-specific code such as INVALID_INPUT.'),
+  hint: z.string().optional().describe('Suggested next step.'),
 })
 export type Problem = z.infer<typeof problem>

@@ -8,12 +8,12 @@ const subject = kafkaString.min(1).max(1000)
 const version = z.int32().min(1)
 const schemaKey = z
   .string()
-  .regex(/^(\d{1,10}|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12})$/i, { error: 'a schema is named by its id or its GUID' })
-  .describe('An id or a GUID.')
+  .regex(/^(\d{1,10}|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12})$/i, { error: 'must be a schema id or GUID' })
+  .describe('Schema id or GUID.')
 
 const identity = {
-  id: z.int().nullable().describe('Null if an external registry was asked by GUID and names no id.'),
-  guid: z.string().nullable().describe('Null if an external registry has none.'),
+  id: z.int().nullable().describe('Schema id. Null if an external registry was queried by GUID and returned no id.'),
+  guid: z.string().nullable().describe('Schema GUID. Null if an external registry does not provide one.'),
   type: schemaType,
 }
 
@@ -22,18 +22,18 @@ export type SchemaUse = z.infer<typeof use>
 
 const shownSchema = z.object({
   ...identity,
-  text: z.string().describe('With line breaks and indentation.'),
+  text: z.string().describe('The schema text, pretty-printed.'),
   references: z.array(use.extend({ name: z.string() })),
-  uses: z.array(use).describe('The versions that have this schema, of the subjects that the caller may see.'),
+  uses: z.array(use).describe('Subject versions that use this schema, among the subjects visible to the caller.'),
 })
 export type ShownSchema = z.infer<typeof shownSchema>
 
 const subjectSummary = z.object({
   name: z.string(),
   type: schemaType,
-  version: z.int().describe('The latest one.'),
+  version: z.int().describe("The subject's latest version."),
   id: z.int().nullable(),
-  compatibility: z.string().nullable().describe('The level in force. Null if an external registry does not disclose it.'),
+  compatibility: z.string().nullable().describe('Effective compatibility level. Null if an external registry does not report it.'),
 })
 export type SubjectSummary = z.infer<typeof subjectSummary>
 
@@ -42,59 +42,59 @@ export const ENCODED_TEXTS_MAX = 1000
 export const schemaRoutes = {
   'GET /subjects': {
     id: 'listSubjects',
-    summary: 'The subjects that the caller may see, by name',
+    summary: 'List the subjects visible to the caller, sorted by name',
     exposes: 'view',
     input: nothing,
     output: z.object({ isExternal: z.boolean().describe('Whether `schema.registry.url` is set.'), subjects: z.array(z.string()) }),
   },
   'POST /subject-summaries': {
     id: 'summarizeSubjects',
-    summary: 'The latest versions of some subjects, such as those on one page of a list; unknown subjects are left out',
+    summary: 'Get the latest version of each given subject, for example for one page of a list; unknown subjects are omitted',
     exposes: 'view',
     input: z.strictObject({ subjects: z.array(subject).max(100) }),
     output: z.object({ subjects: z.array(subjectSummary) }),
   },
   'GET /subjects/:subject': {
     id: 'describeSubject',
-    summary: 'The versions of a subject and its compatibility level',
+    summary: "Get a subject's versions and compatibility level",
     exposes: 'view',
     input: z.strictObject({ subject }),
     output: subjectSummary.extend({
       versions: z.array(z.int()),
-      topic: z.string().nullable().describe('The topic of its name, without `-key` or `-value`, if that exists.'),
+      topic: z.string().nullable().describe('The topic whose name is the subject name without `-key` or `-value`, if it exists.'),
     }),
   },
   'GET /subjects/:subject/versions/:version': {
     id: 'showVersion',
-    summary: 'A version of a subject, also a deleted one',
+    summary: 'Get a subject version, even if it is deleted',
     exposes: 'view',
     input: z.strictObject({ subject, version }),
     output: shownSchema.extend({
       isDeleted: z.boolean(),
-      referrers: z.array(use).describe('The versions of the first 100 schemas that refer to this one.'),
+      referrers: z.array(use).describe('Subject versions of the first 100 schemas that reference this one.'),
     }),
   },
   'GET /subjects/:subject/changes': {
     id: 'compareVersions',
-    summary: 'The difference between two versions',
+    summary: 'Get the diff between two versions of a subject',
     exposes: 'view',
     input: z.strictObject({ subject, from: version, to: version }),
     output: z.object({
       hunks: z
         .array(z.array(z.string()))
-        .describe('Changed lines with those around them. A line begins with `-` if it was removed, `+` if added, otherwise a space.'),
+        .describe('Changed lines with context. Removed lines start with `-`, added lines with `+`, and unchanged lines with a space.'),
     }),
   },
   'GET /schemas/:schema': {
     id: 'showSchema',
-    summary: 'A schema, and the versions that have it',
+    summary: 'Get a schema and the subject versions that use it',
     exposes: 'view',
     input: z.strictObject({ schema: schemaKey }),
     output: shownSchema,
   },
   'GET /schemas/:schema/source': {
     id: 'resolveSchema',
-    summary: 'A schema with all that it refers to, for decoding',
+    summary: 'Get a schema with all the schemas it references, for decoding',
     exposes: 'view',
     input: z.strictObject({ schema: schemaKey }),
     output: z.object({ ...identity, text: z.string(), dependencies: z.array(z.object({ name: z.string(), text: z.string() })) }),
@@ -105,24 +105,31 @@ export const schemaRoutes = {
     exposes: 'view',
     input: z.strictObject({
       schema: schemaKey,
-      texts: z.array(z.string()).min(1).max(ENCODED_TEXTS_MAX).describe('JSON texts, as `decode` returns them.'),
-      message: z.string().max(1000).nullable().default(null).describe('The Protobuf message. By default the first one of the schema.'),
-      withId: z.boolean().default(true).describe("Whether the bytes begin with the id of the schema, as Confluent's serializers write it."),
+      texts: z.array(z.string()).min(1).max(ENCODED_TEXTS_MAX).describe('JSON strings, in the format that `decode` returns.'),
+      message: z
+        .string()
+        .max(1000)
+        .nullable()
+        .default(null)
+        .describe('Protobuf message type. Defaults to the first message in the schema.'),
+      withId: z.boolean().default(true).describe("Whether to prefix the bytes with the schema id, as Confluent's serializers do."),
     }),
     output: z.object({
-      values: z.array(z.object({ base64: z.string() })).describe('Of the first texts. They end at an error, or after about 1 MiB.'),
-      error: z.string().nullable().describe('Why the text after these does not fit the schema.'),
+      values: z
+        .array(z.object({ base64: z.string() }))
+        .describe('The encoded `texts`, in order. Encoding stops at the first error, or after about 1 MiB.'),
+      error: z.string().nullable().describe('Why the next entry of `texts` does not match the schema.'),
     }),
   },
   'GET /topics/:topic/subject': {
     id: 'describeTopicSubject',
-    summary: 'How the values of a topic are read if they have no schema id',
+    summary: "Get the schema used to decode a topic's values that have no schema id",
     exposes: 'view',
     input: z.strictObject({ topic: topicName }),
     output: z.object({
-      subject: z.string().nullable().describe('The config bayou.value.subject.'),
-      message: z.string().nullable().describe('The config bayou.value.message.'),
-      schema: schemaKey.nullable().describe('The id of the latest version of the subject, if there is one.'),
+      subject: z.string().nullable().describe('Value of the topic config bayou.value.subject.'),
+      message: z.string().nullable().describe('Value of the topic config bayou.value.message.'),
+      schema: schemaKey.nullable().describe("Schema id of the subject's latest version, if there is one."),
     }),
   },
 } as const satisfies Routes

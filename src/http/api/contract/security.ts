@@ -10,11 +10,11 @@ const mechanism = z.enum(['SCRAM-SHA-256', 'SCRAM-SHA-512'])
 const user = z.strictObject({ user: kafkaString.min(1) })
 
 const acl = z.strictObject({
-  principal: kafkaString.describe('`User:alice`, or `User:*` for all.'),
+  principal: kafkaString.describe('A principal such as `User:alice`, or `User:*` for all users.'),
   permission: namesOf(permissions).default('ALLOW'),
   operation: namesOf(operations),
   resourceType: namesOf(resourceTypes),
-  resourceName: kafkaString.describe('`*` for all; `kafka-cluster` for the cluster.'),
+  resourceName: kafkaString.describe('Resource name. Use `*` for all resources, and `kafka-cluster` for the cluster.'),
   patternType: namesOf(patternTypes).default('LITERAL'),
   host: kafkaString.default('*'),
 })
@@ -25,7 +25,7 @@ const givenAcls = z.strictObject({ acls: z.array(acl).min(1).max(1000) })
 const entityName = kafkaString.nullable().optional()
 const entity = z
   .strictObject({ user: entityName, clientId: entityName, ip: entityName })
-  .describe('A user, a client id, both, or an IP address. Null stands for the default of its kind.')
+  .describe('A user, a client id, both, or an IP address. Null selects the default entity of that type.')
 export type QuotaEntity = z.infer<typeof entity>
 const quotaKey = z.enum([
   'producer_byte_rate',
@@ -38,7 +38,7 @@ const quotaKey = z.enum([
 export const securityRoutes = {
   'GET /users': {
     id: 'listUsers',
-    summary: 'The users in the store; those of the setting sasl.users are not listed',
+    summary: 'List the users stored in the cluster, excluding those from the sasl.users setting',
     exposes: 'records',
     input: nothing,
     output: z.object({ users: z.array(z.object({ name: z.string(), mechanisms: z.array(mechanism) })) }),
@@ -52,16 +52,19 @@ export const securityRoutes = {
   },
   'DELETE /users/:user': {
     id: 'deleteUser',
-    summary: 'Delete a user; its ACLs stay',
+    summary: "Delete a user; the user's ACLs are not deleted",
     exposes: 'change',
     input: user,
     output: z.object({
-      warnings: z.array(z.string()).optional().describe('They name the derived topics that go on with its rights. Absent before 0.9.0.'),
+      warnings: z
+        .array(z.string())
+        .optional()
+        .describe("Warnings about derived topics that keep running with the deleted user's permissions. Absent before 0.9.0."),
     }),
   },
   'GET /acls': {
     id: 'listAcls',
-    summary: 'The ACLs that have the given fields; the error SECURITY_DISABLED without an authorizer',
+    summary: 'List the ACLs that match the given fields; fails with SECURITY_DISABLED if no authorizer is configured',
     exposes: 'records',
     input: acl.pick({ principal: true, resourceType: true, resourceName: true }).partial(),
     output: aclList,
@@ -76,14 +79,14 @@ export const securityRoutes = {
   },
   'GET /quotas': {
     id: 'listQuotas',
-    summary: 'All quotas',
+    summary: 'List all quotas',
     exposes: 'records',
     input: nothing,
     output: z.object({ quotas: z.array(z.object({ entity, limits: z.partialRecord(quotaKey, z.number()) })) }),
   },
   'PATCH /quotas': {
     id: 'alterQuota',
-    summary: 'Change the limits of an entity',
+    summary: 'Change the quota limits of a user, client id or IP address',
     exposes: 'change',
     input: z.strictObject({ entity, limits: z.partialRecord(quotaKey, z.number().nullable()).describe('Null removes a limit.') }),
     output: done,

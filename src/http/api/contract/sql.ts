@@ -6,24 +6,24 @@ import type { Routes } from './route.ts'
 export const statementLengthMax = 100_000
 export const rowsMax = 100_000
 
-const type = z.string().describe("DuckDB's name of the type.")
+const type = z.string().describe('DuckDB type name.')
 
 const result = z.object({
   columns: z.array(z.object({ name: z.string(), type })),
   rows: z
     .array(z.array(z.unknown()))
     .describe('Integers beyond 2^53, decimals, NaN, infinities, times and blobs are strings. Structs are objects, and lists are arrays.'),
-  truncated: z.boolean().describe('Whether the statement has more rows.'),
+  truncated: z.boolean().describe('Whether the result has more rows than were returned.'),
   tables: z
     .array(
       z.object({
         name: z.string(),
-        version: z.int().nullable().describe('Null if there is no table yet.'),
+        version: z.int().nullable().describe('Table version. Null if the table does not exist yet.'),
         files: z.int(),
         bytes: z.int(),
       }),
     )
-    .describe('The topics of the statement, with the bytes that were read of each, and the number of data files that these came from.'),
+    .describe('The topics that the query read, each with the number of bytes and data files read.'),
   warnings: z.array(z.string()),
   elapsedMs: z.number(),
 })
@@ -32,27 +32,29 @@ export type SqlResult = z.infer<typeof result>
 export const sqlRoutes = {
   'POST /sql': {
     id: 'runSql',
-    summary: "Run one query in DuckDB's SQL over all committed records of the topics that it names",
+    summary: 'Run one DuckDB SQL query over all committed records of the topics that it references',
     exposes: 'records',
     input: z.strictObject({
       sql: z
         .string()
         .min(1, { error: 'the statement is empty' })
-        .max(statementLengthMax, { error: 'a statement has at most 100,000 characters' })
+        .max(statementLengthMax, { error: 'the statement must be at most 100,000 characters long' })
         .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' }),
-      since: time.optional().describe('Only records with this timestamp or a later one: Unix milliseconds, or ISO 8601 with a zone.'),
+      since: time.optional().describe('Include only records at or after this timestamp: Unix milliseconds, or ISO 8601 with a time zone.'),
       limit: z.int().min(1).max(rowsMax).default(1000),
     }),
     output: result,
   },
   'GET /sql/tables/:name': {
     id: 'describeSqlTable',
-    summary: 'The columns of a topic in SQL, as of its last flush',
+    summary: "List a topic's SQL columns, as of its last flush",
     exposes: 'view',
-    input: z.strictObject({ name: z.string().min(1).max(300).describe('A topic, also as `topics.NAME`; without quotes.') }),
+    input: z.strictObject({ name: z.string().min(1).max(300).describe('Topic name, unquoted. `topics.NAME` is also accepted.') }),
     output: z.object({
       name: z.string(),
-      columns: z.array(z.object({ name: z.string().describe('A struct is followed by its fields, with dots in their names.'), type })),
+      columns: z.array(
+        z.object({ name: z.string().describe('Column name. A struct column is followed by its fields, as dotted paths.'), type }),
+      ),
     }),
   },
 } as const satisfies Routes

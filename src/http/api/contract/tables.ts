@@ -14,11 +14,13 @@ const columns = z.array(
 )
 
 const table = z.object({
-  location: z.string().describe('Where a Delta reader finds the table: a path or a URL.'),
-  endpoint: z.string().nullable().describe('The URL under which readers reach the server of the bucket, unless that is AWS or Google.'),
-  isAttached: z.boolean().describe('Whether another program writes the table.'),
-  version: version.nullable().describe('Null until the table exists, which may be at the first flush.'),
-  committedAt: z.number().nullable().describe('The time of that version, Unix milliseconds.'),
+  location: z.string().describe('Path or URL of the table, for Delta readers.'),
+  endpoint: z.string().nullable().describe('Object store endpoint URL for table readers. Null for AWS and Google Cloud.'),
+  isAttached: z.boolean().describe('Whether this is an attached table, which an external program writes.'),
+  version: version
+    .nullable()
+    .describe('Current table version. Null until the table is created, which may not happen until the first flush.'),
+  committedAt: z.number().nullable().describe('Commit time of the current version, in Unix milliseconds.'),
   columns,
   fieldsWithoutColumn: z.array(
     z.object({
@@ -27,48 +29,55 @@ const table = z.object({
       values: z.int(),
     }),
   ),
-  columnFlaws: z.array(z.string()).describe('Which values of the messages the columns lack, each with the cure.'),
+  columnFlaws: z.array(z.string()).describe('Message values that are missing from the typed columns, each with a suggested fix.'),
   notices: z
     .array(z.object({ severity: z.enum(['warning', 'info']), text: z.string() }))
     .describe(
-      'Which transaction holds back records, what recent maintenance means for other programs, and what their jobs have damaged, each with what to do.',
+      'Notices, each with a suggested action: transactions that block records, effects of recent maintenance on external programs, and damage done by external jobs.',
     ),
   freshness: z.object({
-    unflushedRecords: z.int().describe('Durable records that are not in the table yet.'),
-    lagMs: z.number().describe('The age of the oldest of them.'),
+    unflushedRecords: z.int().describe('Number of durable records not yet flushed to the table.'),
+    lagMs: z.number().describe('Age of the oldest unflushed record, in milliseconds.'),
     flushIntervalMs: z.number(),
-    trouble: z.string().nullable().describe('Why records do not reach the table.'),
+    trouble: z.string().nullable().describe('Why records are not being flushed to the table.'),
   }),
   typing: z
-    .object({ files: z.int(), rows: z.int(), bytes: z.int(), problem: z.string().nullable().describe('Why the work does not go on.') })
+    .object({
+      files: z.int(),
+      rows: z.int(),
+      bytes: z.int(),
+      problem: z.string().nullable().describe('Why the backfill is not making progress.'),
+    })
     .nullable()
-    .describe('What the format auto still has to type again; 0 files when it is done. Null with other formats.'),
+    .describe(
+      'Data that the `auto` format has yet to backfill into typed columns. `files` is 0 when the backfill is complete. Null for other formats.',
+    ),
   current: z
     .object({
       location: z.string(),
-      version: version.nullable().describe('Null until it exists.'),
+      version: version.nullable().describe('Version of the current-state table. Null until that table is created.'),
       committedAt: z.number().nullable(),
       rows: z.int().nullable(),
     })
     .nullable()
-    .describe('The current-state table. Null without bayou.current.table=true.'),
+    .describe('The current-state table, which has one row per key. Null unless bayou.current.table=true.'),
   currentFlaws: z
     .array(z.string())
     .describe(
-      'How current.TOPIC differs from its source, each with the cure. Without a current-state table: what this broker found when it was last read.',
+      'Known differences between current.TOPIC and its source, each with a suggested fix. Without a current-state table, these are the ones that this broker found when current.TOPIC was last read.',
     ),
   streamPause: z
     .object({
       ms: z.number(),
-      limit: z.enum(['maximum', 'setting', 'retention', 'budget', 'deletion']).describe('What keeps it from being longer.'),
+      limit: z.enum(['maximum', 'setting', 'retention', 'budget', 'deletion']).describe('The factor that limits the pause.'),
     })
     .nullable()
     .describe(
-      'For how long a streaming reader may pause, estimated from the traffic so far. Null if the table is attached, or does not exist yet.',
+      'How long a streaming reader can pause, estimated from the traffic so far. Null if the table is attached or does not exist yet.',
     ),
   files: z.int(),
   bytes: z.int(),
-  rows: z.int().nullable().describe('Null if a file has no statistics.'),
+  rows: z.int().nullable().describe('Number of rows. Null if any file lacks statistics.'),
   properties: z.record(z.string(), z.string()),
 })
 export type Table = z.infer<typeof table>
@@ -77,11 +86,13 @@ const messageFormat = z.enum(['JSON', 'Avro', 'Protobuf'])
 export type MessageFormat = z.infer<typeof messageFormat>
 
 const preview = z.object({
-  format: z.string().describe('The present bayou.value.format.'),
-  records: z.int().describe('So many of the newest records were looked at.'),
-  formats: z.array(messageFormat).describe('What their values are, the most frequent first. Empty if most are something else.'),
-  columns: columns.describe('Those that the format auto makes of their values and keys.'),
-  configs: z.record(z.string(), z.string()).describe('What to set for these columns. Empty if there is nothing to gain.'),
+  format: z.string().describe('The current value of bayou.value.format.'),
+  records: z.int().describe('Number of recent records sampled.'),
+  formats: z
+    .array(messageFormat)
+    .describe('Formats detected in the sampled values, most frequent first. Empty if most values are in some other format.'),
+  columns: columns.describe('Columns that the `auto` format would create from the sampled values and keys.'),
+  configs: z.record(z.string(), z.string()).describe('Topic configs to set to get these columns. Empty if no change would help.'),
 })
 export type TablePreview = z.infer<typeof preview>
 
@@ -99,14 +110,14 @@ const commit = z.object({
 export type TableCommit = z.infer<typeof commit>
 
 const credentials = z.object({
-  location: z.string().describe('The folder that they can read.'),
+  location: z.string().describe('The folder that the credentials can read.'),
   accessKeyId: z.string(),
   secretAccessKey: z.string(),
   sessionToken: z.string(),
   expiresAt: z.number().describe('Unix milliseconds.'),
   region: z.string(),
-  endpoint: z.string().nullable().describe('Null for AWS.'),
-  isPathStyle: z.boolean().describe('Whether requests name the bucket in the path.'),
+  endpoint: z.string().nullable().describe('S3 endpoint URL. Null for AWS.'),
+  isPathStyle: z.boolean().describe('Whether to use path-style S3 addressing.'),
 })
 export type TableCredentials = z.infer<typeof credentials>
 
@@ -115,28 +126,28 @@ const topic = z.strictObject({ topic: topicName })
 export const tableRoutes = {
   'GET /topics/:topic/table': {
     id: 'describeTable',
-    summary: 'The table of a topic: location, columns, freshness and size',
+    summary: "Describe a topic's table: location, columns, freshness and size",
     exposes: 'view',
     input: topic,
     output: table,
   },
   'GET /topics/:topic/table/preview': {
     id: 'previewTable',
-    summary: 'What the newest messages are, and the columns that the format auto would give them',
+    summary: 'Detect the format of recent messages, and preview the columns that the `auto` format would create',
     exposes: 'records',
     input: topic,
     output: preview,
   },
   'GET /topics/:topic/table/credentials': {
     id: 'getTableCredentials',
-    summary: 'Temporary S3 credentials that can only read the files of this table',
+    summary: "Get temporary, read-only S3 credentials for this table's files",
     exposes: 'records',
-    input: topic.extend({ current: z.boolean().default(false).describe('For the current-state table of the topic.') }),
+    input: topic.extend({ current: z.boolean().default(false).describe("Get credentials for the topic's current-state table instead.") }),
     output: credentials,
   },
   'GET /topics/:topic/table/files': {
     id: 'listTableFiles',
-    summary: 'The data files of the newest version, newest first',
+    summary: 'List the data files of the latest table version, newest first',
     exposes: 'view',
     input: topic.extend({ skip: z.int().min(0).default(0), limit: z.int().min(1).max(1000).default(100) }),
     output: z.object({
@@ -146,42 +157,52 @@ export const tableRoutes = {
   },
   'GET /topics/:topic/table/history': {
     id: 'listTableCommits',
-    summary: 'The commits of a table with their writers, newest first',
+    summary: "List a table's commits and their writers, newest first",
     exposes: 'view',
-    input: topic.extend({ before: version.optional().describe('Only older versions.'), limit: z.int().min(1).max(100).default(20) }),
+    input: topic.extend({
+      before: version.optional().describe('Return only versions older than this one.'),
+      limit: z.int().min(1).max(100).default(20),
+    }),
     output: z.object({ commits: z.array(commit), hasMore: z.boolean() }),
   },
   'GET /topics/:topic/table/offsets': {
     id: 'offsetsOfVersion',
-    summary: 'Where the partitions end at a version or a time; by default at the newest version',
+    summary: 'Get the end offsets at a table version or a point in time; defaults to the latest version',
     exposes: 'view',
     input: topic.extend({ version: version.optional(), time: time.optional() }),
-    output: z.object({ version, timestamp: z.number(), endOffsets: z.array(offset).describe('By partition.') }),
+    output: z.object({
+      version,
+      timestamp: z.number(),
+      endOffsets: z.array(offset).describe('End offset of each partition, indexed by partition number.'),
+    }),
   },
   'GET /topics/:topic/table/version': {
     id: 'versionOfOffset',
-    summary: 'The first version that has an offset',
+    summary: 'Find the first table version that contains an offset',
     exposes: 'view',
     input: topic.extend({ partition: partition.default(0), offset }),
     output: z.object({ version }),
   },
   'POST /attachments': {
     id: 'attachTable',
-    summary: 'Make a topic of a table that another program writes',
+    summary: 'Attach an external Delta table as a topic',
     exposes: 'change',
     input: z.strictObject({
-      table: kafkaString.describe('As the config bayou.attach.table.'),
-      name: topicName.optional().describe('By default the last part of the address.'),
+      table: kafkaString.describe('Same as the topic config bayou.attach.table.'),
+      name: topicName.optional().describe("Topic name. Defaults to the last segment of the table's path or URL."),
       partitions: z.int32().min(1).default(1),
-      key: kafkaString.optional().describe('As the config bayou.attach.key.'),
-      value: kafkaString.optional().describe('As the config bayou.attach.value.'),
-      timestamp: kafkaString.optional().describe('As the config bayou.attach.timestamp.'),
-      from: kafkaString.optional().describe('As the config bayou.attach.from.'),
+      key: kafkaString.optional().describe('Same as the topic config bayou.attach.key.'),
+      value: kafkaString.optional().describe('Same as the topic config bayou.attach.value.'),
+      timestamp: kafkaString.optional().describe('Same as the topic config bayou.attach.timestamp.'),
+      from: kafkaString.optional().describe('Same as the topic config bayou.attach.from.'),
     }),
     output: z.object({
       name: z.string(),
       partitions: z.int(),
-      warnings: z.array(z.string()).optional().describe('What does not apply to an attached topic.'),
+      warnings: z
+        .array(z.string())
+        .optional()
+        .describe('Warnings about settings that do not apply to an attached topic, such as retention or catalog.topics.'),
     }),
   },
 } as const satisfies Routes

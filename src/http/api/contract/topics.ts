@@ -3,13 +3,13 @@ import { z } from 'zod'
 import { done, kafkaString, nothing, offset, partition, topicName } from './route.ts'
 import type { Routes } from './route.ts'
 
-const leader = z.int().nullable().describe('The id of the broker; null if none leads it now.')
+const leader = z.int().nullable().describe('Broker id of the leader. Null if the partition currently has no leader.')
 
 const topicSummary = z.object({
   name: z.string(),
   isInternal: z.boolean(),
   partitions: z.int(),
-  leaders: z.array(z.int()).describe('The brokers that lead its partitions.'),
+  leaders: z.array(z.int()).describe("Ids of the brokers that lead the topic's partitions."),
 })
 export type TopicSummary = z.infer<typeof topicSummary>
 
@@ -17,7 +17,11 @@ const topicDetail = z.object({
   name: z.string(),
   id: z.string(),
   isInternal: z.boolean(),
-  records: z.int().describe('The sum of end offset less start offset. Compaction and transactions make the true number smaller.'),
+  records: z
+    .int()
+    .describe(
+      'End offset minus start offset, summed over all partitions. With compaction or transactions, the actual record count is lower.',
+    ),
   partitions: z.array(
     z.object({
       partition,
@@ -27,14 +31,18 @@ const topicDetail = z.object({
       endOffset: offset.nullable(),
     }),
   ),
-  operations: z.array(z.string()).describe('What ACLs allow the caller: READ, WRITE, DELETE, ALTER, ALTER_CONFIGS and others.'),
+  operations: z
+    .array(z.string())
+    .describe('Topic operations that ACLs allow the caller, such as READ, WRITE, DELETE, ALTER and ALTER_CONFIGS.'),
 })
 export type TopicDetail = z.infer<typeof topicDetail>
 
 const configEntry = z.object({
   name: z.string(),
   value: z.string().nullable().describe('Null for a secret.'),
-  source: z.enum(['set', 'broker', 'default']).describe('`set`: for this resource; `broker`: by a setting of the broker.'),
+  source: z
+    .enum(['set', 'broker', 'default'])
+    .describe('Source of the value. `set`: set on this resource. `broker`: inherited from a broker setting.'),
   isReadOnly: z.boolean(),
   isSecret: z.boolean(),
   doc: z.string().nullable(),
@@ -44,7 +52,9 @@ export type ConfigEntry = z.infer<typeof configEntry>
 export const configList = z.object({ configs: z.array(configEntry) })
 const configValues = <Value extends z.ZodType>(value: Value) =>
   z.record(kafkaString, value).refine(configs => Object.keys(configs).length <= 1000, { error: 'at most 1,000 configs' })
-export const configChanges = configValues(kafkaString.nullable()).describe('Null restores the default. Configs that are not named stay.')
+export const configChanges = configValues(kafkaString.nullable()).describe(
+  'Configs to change. Null restores the default. Omitted configs are unchanged.',
+)
 
 const topic = z.strictObject({ topic: topicName })
 const someTopics = z.strictObject({ topics: z.array(topicName).max(1000) })
@@ -52,14 +62,14 @@ const someTopics = z.strictObject({ topics: z.array(topicName).max(1000) })
 export const topicRoutes = {
   'GET /topics': {
     id: 'listTopics',
-    summary: 'All topics that the caller may see, by name, with the internal ones',
+    summary: 'List the topics visible to the caller, sorted by name, including internal topics',
     exposes: 'view',
     input: nothing,
     output: z.object({ topics: z.array(topicSummary) }),
   },
   'POST /topic-sizes': {
     id: 'countRecords',
-    summary: 'The numbers of records of some topics, such as those on one page of a list; unknown topics are left out',
+    summary: 'Get the record counts of the given topics, for example for one page of a list; unknown topics are omitted',
     exposes: 'view',
     input: someTopics,
     output: z.object({ topics: z.array(z.object({ name: z.string(), records: z.int() })) }),
@@ -70,35 +80,38 @@ export const topicRoutes = {
     exposes: 'change',
     input: z.strictObject({
       name: topicName,
-      partitions: z.int32().min(1).optional().describe('By default num.partitions.'),
+      partitions: z.int32().min(1).optional().describe('Number of partitions. Defaults to num.partitions.'),
       configs: configValues(kafkaString).default({}),
       validateOnly: z.boolean().default(false),
     }),
     output: z.object({
       name: z.string(),
       partitions: z.int(),
-      warnings: z.array(z.string()).optional().describe('What does not apply to an attached topic.'),
+      warnings: z
+        .array(z.string())
+        .optional()
+        .describe('Warnings about settings that do not apply to an attached topic, such as retention or catalog.topics.'),
     }),
   },
   'GET /topics/:topic': {
     id: 'describeTopic',
-    summary: 'A topic with the leaders and offsets of its partitions',
+    summary: 'Describe a topic, with the leader and offsets of each partition',
     exposes: 'view',
     input: topic,
     output: topicDetail,
   },
   'DELETE /topics/:topic': {
     id: 'deleteTopic',
-    summary: 'Delete a topic and its records; it is kept for topic.delete.delay.ms',
+    summary: 'Delete a topic and its records; it can be undeleted for topic.delete.delay.ms',
     exposes: 'change',
     input: topic,
     output: done,
   },
   'POST /topics/:topic/partitions': {
     id: 'addPartitions',
-    summary: 'Raise the number of partitions',
+    summary: 'Increase the number of partitions',
     exposes: 'change',
-    input: topic.extend({ partitions: z.int32().min(1).describe('The new total.') }),
+    input: topic.extend({ partitions: z.int32().min(1).describe('The new total number of partitions.') }),
     output: done,
   },
   'DELETE /topics/:topic/records': {
@@ -106,21 +119,21 @@ export const topicRoutes = {
     summary: 'Delete the records before an offset',
     exposes: 'change',
     input: topic.extend({
-      partition: partition.optional().describe('By default all.'),
-      before: z.union([offset, z.literal('end')]).describe('The first offset that stays; `end` deletes all records.'),
+      partition: partition.optional().describe('Partition to delete records from. Defaults to all partitions.'),
+      before: z.union([offset, z.literal('end')]).describe('The first offset to keep. `end` deletes all records.'),
     }),
     output: z.object({ partitions: z.array(z.object({ partition, startOffset: offset })) }),
   },
   'GET /topics/:topic/configs': {
     id: 'describeTopicConfigs',
-    summary: 'All configs of a topic',
+    summary: 'List all configs of a topic',
     exposes: 'view',
     input: topic,
     output: configList,
   },
   'PATCH /topics/:topic/configs': {
     id: 'alterTopicConfigs',
-    summary: 'Change some configs of a topic',
+    summary: 'Change the given configs of a topic',
     exposes: 'change',
     input: topic.extend({ configs: configChanges, validateOnly: z.boolean().default(false) }),
     output: done,
@@ -130,24 +143,31 @@ export const topicRoutes = {
 const topicFigures = z.object({
   name: z.string(),
   kind: z.enum(['plain', 'derived', 'mirror', 'attached', 'internal']),
-  records: z.int().describe('The sum of end offset less start offset. Of a derived topic, without the markers of its transactions.'),
-  endOffsets: z.int().nullable().describe('Their sum, which grows with each record. Null while a partition has no leader.'),
-  bytes: z.int().nullable().describe('Of its table and its unflushed records. Null for an attached table, or if a leader cannot tell.'),
+  records: z
+    .int()
+    .describe('End offset minus start offset, summed over all partitions. For a derived topic, transaction markers are excluded.'),
+  endOffsets: z.int().nullable().describe('Sum of the end offsets, which grows with each record. Null while any partition has no leader.'),
+  bytes: z
+    .int()
+    .nullable()
+    .describe(
+      "Size of the topic's table plus its unflushed records, in bytes. Null for an attached table, or if a leader cannot report it.",
+    ),
   retention: z
     .object({
-      ms: z.number().nullable().describe('Null without a limit.'),
-      bytes: z.number().nullable().describe('For each partition; null without a limit.'),
+      ms: z.number().nullable().describe('Retention time in milliseconds. Null if unlimited.'),
+      bytes: z.number().nullable().describe('Retention size per partition, in bytes. Null if unlimited.'),
       isCompacted: z.boolean(),
     })
     .nullable()
-    .describe('Null for an attached table, or if the caller may not see the configs.'),
+    .describe("Retention configs. Null for an attached table, or if the caller may not describe the topic's configs."),
 })
 export type TopicFigures = z.infer<typeof topicFigures>
 
 export const topicSummaryRoutes = {
   'POST /topic-summaries': {
     id: 'summarizeTopics',
-    summary: 'The kinds, sizes and retention of some topics, such as those on one page of a list; unknown topics are left out',
+    summary: 'Get the type, size and retention of the given topics, for example for one page of a list; unknown topics are omitted',
     exposes: 'view',
     input: someTopics,
     output: z.object({ topics: z.array(topicFigures) }),
@@ -164,30 +184,37 @@ const deletedTopic = z.object({
 export type DeletedTopic = z.infer<typeof deletedTopic>
 
 const softDeletedTopic = topic.extend({
-  id: z.string().max(22).optional().describe('Chooses among the deleted topics of this name. By default the one that was deleted last.'),
+  id: z
+    .string()
+    .max(22)
+    .optional()
+    .describe('Topic id, to choose among deleted topics with the same name. Defaults to the most recently deleted one.'),
 })
 
 export const deletedTopicRoutes = {
   'GET /deleted-topics': {
     id: 'listDeletedTopics',
-    summary: 'The deleted topics that can be undeleted and that the caller may see, the last one first',
+    summary: 'List the deleted topics that can be undeleted and are visible to the caller, most recently deleted first',
     exposes: 'view',
     input: nothing,
     output: z.object({ topics: z.array(deletedTopic) }),
   },
   'POST /deleted-topics/:topic/undelete': {
     id: 'undeleteTopic',
-    summary: 'Bring a deleted topic back, with its records, table, configs and the offsets of groups',
+    summary: 'Undelete a topic, with its records, table, configs and group offsets',
     exposes: 'change',
-    input: softDeletedTopic.extend({ as: topicName.optional().describe('Its new name. By default the old one.') }),
+    input: softDeletedTopic.extend({ as: topicName.optional().describe('New name for the topic. Defaults to its original name.') }),
     output: z.object({ name: z.string(), id: z.string(), partitions: z.int(), warnings: z.array(z.string()) }),
   },
   'DELETE /deleted-topics/:topic': {
     id: 'purgeTopic',
-    summary: 'Remove a deleted topic for good',
+    summary: 'Permanently remove (purge) a deleted topic',
     exposes: 'change',
     input: softDeletedTopic.extend({
-      force: z.boolean().optional().describe('With `id`: also removes a topic that is not deleted yet. This works on a full store.'),
+      force: z
+        .boolean()
+        .optional()
+        .describe('With `id`: purge the topic even if it has not been deleted yet. This works even when the object store is full.'),
     }),
     output: z.object({ warnings: z.array(z.string()).optional() }),
   },

@@ -6,7 +6,7 @@ import type { Routes } from './route.ts'
 const openTransaction = z.object({
   id: z.string().describe('The transactional id.'),
   ageMs: z.number(),
-  timeoutMs: z.int().describe('At this age, the coordinator aborts it.'),
+  timeoutMs: z.int().describe('Transaction timeout in milliseconds. The coordinator aborts the transaction at this age.'),
   topics: z.array(z.object({ name: z.string(), partitions: z.array(partition) })),
 })
 export type OpenTransaction = z.infer<typeof openTransaction>
@@ -14,7 +14,7 @@ export type OpenTransaction = z.infer<typeof openTransaction>
 export const transactionRoutes = {
   'GET /transactions': {
     id: 'listTransactions',
-    summary: 'The open transactions, oldest first',
+    summary: 'List open transactions, oldest first',
     exposes: 'view',
     input: z.strictObject({}),
     output: z.object({ transactions: z.array(openTransaction) }),
