@@ -64,21 +64,19 @@ export function gzipLevel(value: string): string | null {
 }
 
 export function attachValue(value: string): string | null {
-  return value === '' || value === 'json' || /^column:./.test(value) ? null : 'must be json, or column: and the name of a column'
+  return value === '' || value === 'json' || /^column:./.test(value) ? null : 'must be json or column:NAME'
 }
 
 export function attachFrom(value: string): string | null {
-  return value === '' || /^(earliest|latest|version:\d{1,15})$/.test(value) ? null : 'must be earliest, latest, or version: and a number'
+  return value === '' || /^(earliest|latest|version:\d{1,15})$/.test(value) ? null : 'must be earliest, latest or version:NUMBER'
 }
 
 export function subjectName(value: string): string | null {
-  return value.length <= 1000 && !/\p{Cc}|\p{Surrogate}|^\.\.?$/u.test(value)
-    ? null
-    : 'must be the name of a subject, of at most 1000 characters'
+  return value.length <= 1000 && !/\p{Cc}|\p{Surrogate}|^\.\.?$/u.test(value) ? null : 'must be a subject name of at most 1000 characters'
 }
 
 export function messageName(value: string): string | null {
-  return /^(\.?[a-z_]\w*(\.[a-z_]\w*)*)?$/i.test(value) ? null : 'must be the name of a Protobuf message, such as shop.Order'
+  return /^(\.?[a-z_]\w*(\.[a-z_]\w*)*)?$/i.test(value) ? null : 'must be a Protobuf message name, such as shop.Order'
 }
 
 export function jsonHints(value: string): string | null {

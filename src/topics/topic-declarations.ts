@@ -21,7 +21,7 @@ export const DECLARATIONS_MAX = 10_000
 
 const SHOWN_LENGTH = 200
 const FORM =
-  'a declaration is a name and pairs, such as orders partitions=12 retention.ms=-1; a value with blanks or semicolons needs double quotes'
+  'expected a topic name followed by key=value pairs, such as orders partitions=12 retention.ms=-1; a value with spaces or semicolons needs double quotes'
 /** Matches the end of a declaration, or a word. Quoted strings are JSON strings, and cannot span lines. */
 const tokens = /[;\r\n]|(?:[^\s;"]|"(?:[^"\\\r\n]|\\.)*"?)+/g
 
@@ -57,7 +57,7 @@ function declarationOf([name = '', ...words]: readonly string[], config: Config)
     const [, key, written] = /^([\w.-]+)=(.*)$/s.exec(word) ?? []
     const value = written === undefined ? null : unquoted(written)
     if (key === undefined || value === null) return FORM
-    if (pairs.has(key)) return `${key} is there twice`
+    if (pairs.has(key)) return `${key} is set more than once`
     pairs.set(key, value)
   }
   const [partitions, allowance = 'false'] = [pairs.get('partitions'), pairs.get('allow.data.loss')]

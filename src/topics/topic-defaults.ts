@@ -36,7 +36,7 @@ function ruleOf(line: string, config: Config): TopicRule {
   // Values may contain blanks and commas, as lists and hints do.
   const [patterns = '', ...pairs] = line.split(/\s+(?=[\w.-]+=)/)
   if (pairs.length === 0 || !namePatterns.test(patterns))
-    refuse('a rule is a pattern of names and configs, such as "shop.* bayou.value.format=auto retention.ms=-1"')
+    refuse('expected a topic name pattern followed by configs, such as "shop.* bayou.value.format=auto retention.ms=-1"')
   const configs = new Map(pairs.map(pair => [pair.slice(0, pair.indexOf('=')), pair.slice(pair.indexOf('=') + 1)]))
   const attaching = configs.keys().find(name => topicConfigDefinition(name)?.attaches === true)
   const problem = attaching === undefined ? topicConfigProblem(configs, config) : `${attaching} cannot be a default`

@@ -244,7 +244,7 @@ describe('attached tables', { skip: noDeltaReaders }, () => {
     await refused('lake/words', { key: 'wrod' }, /no column "wrod"; it has word/)
     await refused('lake/words', { timestamp: 'word' }, /"word" has no time/)
     await refused('lake/words', { from: 'version:7' }, /no version 7 yet; its newest one is 0/)
-    await refused('lake/words', { value: 'xml' }, /must be json, or column:/)
+    await refused('lake/words', { value: 'xml' }, /must be json or column:NAME/)
     await refused('lake/words', { topic: '__transaction_state' }, /is an internal topic/)
 
     await attach(broker, 'words', { table: 'lake/words' })

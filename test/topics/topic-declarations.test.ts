@@ -48,7 +48,7 @@ test('a wrong declaration is named with its problem', () => {
     ['a cleanup.policy=compact, delete', /needs double quotes/],
     ['a bayou.rack="open\nb', /needs double quotes/],
     ['a partitions=0', /partitions must be a number from 1 to 10000/],
-    ['a partitions=1 partitions=2', /partitions is there twice/],
+    ['a partitions=1 partitions=2', /partitions is set more than once/],
     ['a allow.data.loss=yes', /true or false/],
     ['a.*', /Topic name is invalid/],
     ['__consumer_offsets', /an internal topic cannot be declared/],

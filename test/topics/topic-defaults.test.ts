@@ -46,9 +46,9 @@ test('the file takes a rule on each line', () => {
 
 test('a wrong rule is named with its problem', () => {
   for (const [rule, problem] of [
-    ['shop.*', /a rule is a pattern of names and configs/],
-    ['retention.ms=1', /a rule is a pattern/],
-    ['shop\\..+ retention.ms=1', /a rule is a pattern/],
+    ['shop.*', /expected a topic name pattern followed by configs/],
+    ['retention.ms=1', /expected a topic name pattern/],
+    ['shop\\..+ retention.ms=1', /expected a topic name pattern/],
     ['shop.* retension.ms=1', /rule "shop\.\* retension\.ms=1": Unknown topic config name: retension\.ms/],
     ['shop.* bayou.value.format=avro', /Invalid value avro for configuration bayou\.value\.format/],
     ['shop.* bayou.attach.table=/t', /bayou\.attach\.table cannot be a default/],
