@@ -5,9 +5,14 @@ import { tuneHeap } from './runtime/heap-flags.ts'
 import { withOwnImportsResolved } from './runtime/own-imports.ts'
 import { restartIfSmall } from './runtime/small-allocator.ts'
 
+/** A reader may close the pipe early, as in `bayou serve --help-all | head`. The callback of a write runs before the error is emitted. */
+function ignoreClosedPipe(error?: NodeJS.ErrnoException | null): void {
+  if (error?.code === 'EPIPE') process.stdout.once('error', () => undefined)
+}
+
 process.exitCode = await runCli(process.argv.slice(2), {
   environment: process.env,
-  out: text => process.stdout.write(printableLines(text)),
+  out: text => process.stdout.write(printableLines(text), ignoreClosedPipe),
   error: text => process.stderr.write(printableLines(text)),
   async serve(loaded) {
     restartIfSmall(loaded.config.processes)

@@ -28,17 +28,21 @@ export function acls(command: Command, cli: Cli): void {
     command
       .command(name)
       .description(summary)
-      .option('--principal <name>', 'alice, User:alice or *. This option and the next four may be repeated', repeated)
-      .option('--operation <names>', `with commas: ${Object.keys(operations).join(', ').toLowerCase()}`, repeated)
-      .option('--topic <name>', 'a topic, or *', repeated)
-      .option('--group <id>', 'a group, or *', repeated)
-      .option('--transactional-id <id>', 'a transactional id, or *', repeated)
-      .option('--cluster', 'the cluster')
-      .option('--prefixed', 'the names are prefixes')
-      .option('--deny', 'deny instead of allow')
-      .option('--host <address>', 'only for clients at this IP address or in this network')
+      .option('--principal <name>', 'principal, such as alice, User:alice or * (repeatable)', repeated)
+      .option(
+        '--operation <names>',
+        `comma-separated operations: ${Object.keys(operations).join(', ').toLowerCase()} (repeatable)`,
+        repeated,
+      )
+      .option('--topic <name>', 'topic name, or * for all topics (repeatable)', repeated)
+      .option('--group <id>', 'group id, or * for all groups (repeatable)', repeated)
+      .option('--transactional-id <id>', 'transactional id, or * for all (repeatable)', repeated)
+      .option('--cluster', 'select the cluster resource')
+      .option('--prefixed', 'use prefixed ACLs, which treat resource names as prefixes')
+      .option('--deny', 'use DENY ACLs instead of ALLOW ACLs')
+      .option('--host <address>', 'client IP address or network that the ACL applies to')
   onBroker(sub('list', 'list the ACLs that match the options').alias('ls'), cli, list)
-  onBroker(sub('create', 'create an ACL for each principal, operation and resource'), cli, create)
+  onBroker(sub('create', 'create an ACL for each combination of principal, operation and resource'), cli, create)
   onBroker(sub('delete', 'delete the ACLs that match the options').option(...yesOption), cli, remove)
 }
 
@@ -58,8 +62,8 @@ async function create({ api, terminal, show }: Session, options: Options): Promi
   const typed = principals.find(principal => !isUser(principal))
   if (typed !== undefined)
     throw usageError(
-      `"${typed}" would match nobody: it has the type ${typed.split(':')[0]}, and all clients have the type User`,
-      `If it is the name of a user, write --principal User:${typed}`,
+      `the principal "${typed}" would match no client: its type is ${typed.split(':')[0]}, but all clients have the type User`,
+      `If this is a username, pass --principal User:${typed}`,
     )
   const shared = {
     permission: options.deny === true ? 'DENY' : 'ALLOW',
@@ -78,7 +82,11 @@ async function create({ api, terminal, show }: Session, options: Options): Promi
 async function remove(session: Session, options: Options): Promise<void> {
   const { api, terminal, json, show, confirm } = session
   const { principals, resources } = partsOf(options)
-  if (principals.length + resources.length === 0) throw usageError('name a principal or a resource whose ACLs are to be deleted')
+  if (principals.length + resources.length === 0)
+    throw usageError(
+      'specify the principal or resource whose ACLs you want to delete',
+      'Pass --principal, --topic, --group, --transactional-id or --cluster.',
+    )
   const found = await matching(session, options)
   if (!json) printAcls(terminal, found)
   if (found.length > 0) await confirm(`Delete ${counted(found.length, 'ACL')}?`)
@@ -116,7 +124,7 @@ function partsOf(options: Options): { principals: string[]; allowed: Operation[]
 function operationOf(text: string): Operation {
   const names = Object.keys(operations) as Operation[]
   const found = names.find(name => name.replaceAll('_', '') === text.replaceAll(/[\s_-]/g, '').toUpperCase())
-  if (found === undefined) throw usageError(`there is no operation "${text}"`, `Operations: ${names.join(', ').toLowerCase()}.`)
+  if (found === undefined) throw usageError(`unknown operation "${text}"`, `Valid operations: ${names.join(', ').toLowerCase()}.`)
   return found
 }
 

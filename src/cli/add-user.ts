@@ -28,7 +28,7 @@ export function addUser(loaded: LoadedConfig, user: NewUser): Promise<number> {
 
 async function add({ config }: LoadedConfig, { name, password, isSuper, json }: NewUser): Promise<number> {
   const secret = password ?? (await new Terminal(process, process.env).secret('Password: '))
-  if (secret === '') return failed('the password is empty', exitCodes.badSettings)
+  if (secret === '') return failed('the password is empty; pass --password, or provide it on standard input', exitCodes.badSettings)
   try {
     const store = await openStore(config.store, realEnv, storeOptions(config))
     const journal = await Journal.open(store, realEnv)
@@ -50,9 +50,11 @@ async function add({ config }: LoadedConfig, { name, password, isSuper, json }: 
     }
   } catch (error) {
     if (!(error instanceof StoreError)) throw error
-    return failed(`the store cannot be used: ${error.message}`, exitCodes.failed)
+    return failed(`cannot access the store: ${error.message}`, exitCodes.failed)
   }
-  process.stdout.write(`${printable(json ? JSON.stringify({ user: name, store: config.store }) : `user ${name} is in ${config.store}`)}\n`)
+  process.stdout.write(
+    `${printable(json ? JSON.stringify({ user: name, store: config.store }) : `saved user ${name} in ${config.store}`)}\n`,
+  )
   return exitCodes.ok
 }
 

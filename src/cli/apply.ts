@@ -14,16 +14,16 @@ import type { Terminal } from './terminal/terminal.ts'
 
 export function apply(command: Command, cli: Cli): void {
   const once = (path: string, earlier: string | undefined): string =>
-    earlier === undefined ? path : command.error('error: apply takes one file at a time')
+    earlier === undefined ? path : command.error('error: apply takes one file at a time; run it once for each file')
   command
-    .requiredOption('-f, --file <path>', 'the declarations, in YAML or JSON; - for the standard input', once)
-    .option('--dry-run', 'only check the file, and print the differences')
+    .requiredOption('-f, --file <path>', 'YAML or JSON declarations file, or - for standard input (required)', once)
+    .option('--dry-run', 'validate the file and print the changes without applying them')
   onBroker(command, cli, run)
 }
 
 async function run({ api, terminal, show }: Session, { file, dryRun }: { file: string; dryRun?: boolean }): Promise<number> {
   const text = await readText(file === '-' ? terminal.streams.stdin : createReadStream(file), FILE_BYTES_MAX).catch((error: unknown) => {
-    throw usageError(`${file} cannot be read: ${messageOf(error)}`)
+    throw usageError(`cannot read ${file}: ${messageOf(error)}`)
   })
   const result = await api.call('POST /declarations', { text, dryRun })
   const { differences, unchanged, notes = [] } = result

@@ -18,7 +18,7 @@ export function withChoices<T extends Option | Argument>(input: T, words: readon
 }
 
 export function wholeNumber(text: string): number {
-  if (!/^\d{1,15}$/.test(text)) throw new InvalidArgumentError('It must be a whole number.')
+  if (!/^\d{1,15}$/.test(text)) throw new InvalidArgumentError('Expected a non-negative integer.')
   return Number(text)
 }
 
@@ -32,7 +32,7 @@ export type Pair = readonly [name: string, value: string]
 /** For `name=value`, which may be repeated. */
 export function pairs(text: string, earlier: readonly Pair[] = []): Pair[] {
   const at = text.indexOf('=')
-  if (at < 1) throw new InvalidArgumentError('It has the form name=value.')
+  if (at < 1) throw new InvalidArgumentError('Expected name=value.')
   return [...earlier, [text.slice(0, at), text.slice(at + 1)]]
 }
 
@@ -48,7 +48,7 @@ export function position(text: string): Position {
   const time = timeOf(text)
   if (time !== null) return { time }
   throw new InvalidArgumentError(
-    'It is earliest, latest, an offset, a number with a sign, an age (15m, 2h, 7d) or a time with a zone (2026-12-01T00:00:00Z).',
+    'Expected earliest, latest, an offset, a relative offset (-10), a duration (15m, 2h, 7d) or a timestamp with a time zone (2026-12-01T00:00:00Z).',
   )
 }
 

@@ -18,13 +18,16 @@ export interface AttachOptions extends CommonOptions {
 
 export function attach(command: Command, cli: Cli): void {
   command
-    .argument('<table>')
-    .option('--topic <name>', 'the name of the topic. Default: that of the folder of the table')
-    .option('--key <column>', 'the key of the records: a column, a path such as user.id, or several with commas')
-    .option('--value <value>', 'json for all columns as a JSON object, or column:NAME for one column. Default: json')
-    .option('--timestamp <column>', 'the column or path with the time of the records, also in ISO 8601. Default: when the row was written')
-    .option('--from <row>', 'earliest, latest (only new rows) or version:NUMBER. Default: earliest')
-    .option('--partitions <number>', 'partitions of the topic, among which keys are distributed', Number, 1)
+    .argument('<table>', 'path or URL of the Delta table')
+    .option('--topic <name>', "topic name (default: the name of the table's directory)")
+    .option('--key <columns>', 'record key: a column, a field path such as user.id, or a comma-separated list of these')
+    .option('--value <format>', 'record value: json for all columns as a JSON object, or column:NAME for a single column (default: json)')
+    .option(
+      '--timestamp <column>',
+      'column or field path that holds the record timestamp; ISO 8601 strings are accepted (default: the time the row was written)',
+    )
+    .option('--from <position>', 'where to start: earliest, latest (new rows only) or version:NUMBER (default: earliest)')
+    .option('--partitions <number>', 'number of partitions; records are distributed by key', Number, 1)
   addCommonOptions(command).action(async (table: string, options: AttachOptions) => cli.exit(await attachTable(table, options, cli.host)))
 }
 
@@ -44,6 +47,6 @@ export function attachTable(table: string, options: AttachOptions, host: Session
       configs: Object.fromEntries(configs),
     })
     for (const warning of topic.warnings ?? []) terminal.warn(warning)
-    show({ ...topic, table: address }, () => host.out(`The rows of ${address} are the records of the topic ${name}.\n`))
+    show({ ...topic, table: address }, () => host.out(`Attached the table ${address} as the topic ${name}.\n`))
   })
 }

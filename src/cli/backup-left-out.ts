@@ -15,20 +15,20 @@ export function tellLeftOut(leftOut: LeftOut, topic: string | undefined, warn: (
   for (const text of limited(attachedTables.map(attachedText), 'attached table')) warn(text)
   const groupTexts = groups.map(({ group, offsets }) => {
     const had = offsets.map(({ partition, offset }) => `${offset} in partition ${partition}`)
-    return `the group ${group} has no offsets in ${topic}. It had ${limited(had, 'partition').join(', ')}. bayou groups reset sets them`
+    return `the group ${group} has no offsets in ${topic}. Its offsets were ${limited(had, 'partition').join(', ')}. Set them with bayou groups reset`
   })
   for (const text of limited(groupTexts, 'group')) warn(text)
   const versions = tableVersions.map(one => `${one.topic} at ${one.version}`)
   return [
     ...(versions.length === 0
       ? []
-      : [`Time travel and change data begin with the versions of the backup: ${limited(versions, 'table').join(', ')}.`]),
-    ...(topic === undefined ? ['The state of producers is not restored: restart all clients.'] : []),
+      : [`Time travel and the change data feed start at the backed-up table versions: ${limited(versions, 'table').join(', ')}.`]),
+    ...(topic === undefined ? ['Producer state is not restored: restart all clients.'] : []),
   ]
 }
 
 export function attachedText({ topic, table }: AttachedTable): string {
-  return `the table ${table} is not in the backup, which has only the offsets of the attached topic ${topic}`
+  return `the table ${table} is not in the backup, which contains only the offsets of the attached topic ${topic}`
 }
 
 function abortedText({ transactionalId, producerId, partitions }: AbortedTransaction): string {
@@ -41,14 +41,12 @@ function abortedText({ transactionalId, producerId, partitions }: AbortedTransac
       )} of ${topic}`,
   )
   const which =
-    transactionalId === null
-      ? `a transaction of the producer ${producerId} had not committed`
-      : `the transaction ${transactionalId} was open`
-  return `${which} at the backup, and is aborted with ${limited(byTopic, 'topic').join(', ')}`
+    transactionalId === null ? `a transaction of producer ${producerId} had not committed` : `the transaction ${transactionalId} was open`
+  return `${which} when the backup was taken, so it is aborted, discarding ${limited(byTopic, 'topic').join(', ')}`
 }
 
 function limited(texts: readonly string[], noun: string): readonly string[] {
   return texts.length <= NAMED_MAX
     ? texts
-    : [...texts.slice(0, NAMED_MAX), `and ${counted(texts.length - NAMED_MAX, `more ${noun}`)}, which --json lists`]
+    : [...texts.slice(0, NAMED_MAX), `and ${counted(texts.length - NAMED_MAX, `more ${noun}`)} (use --json to list all)`]
 }

@@ -53,40 +53,57 @@ interface Run {
 
 export function backup(command: Command, cli: Cli): void {
   const declare = (name: string, summary: string, work: (run: Run) => Promise<number | void>, own: (sub: Command) => Command): void => {
-    const sub = command.command(name).description(summary).argument('<target>', 'where the backups are: a folder, s3://, gs:// or az://')
+    const sub = command
+      .command(name)
+      .description(summary)
+      .argument('<target>', 'backup location: a directory, or an s3://, gs:// or az:// URL')
     own(sub)
-      .option('--target-endpoint <url>', 'the server of a target with s3://. Default: as for the store')
-      .option('--target-region <region>', 'its region')
-      .option('--target-kms-key-id <key>', 'its KMS key. Default: that of the store if it takes it, else the default of its bucket', kmsKey)
-      .option('--json', 'print JSON')
+      .option('--target-endpoint <url>', "S3 endpoint of an s3:// target (default: the store's endpoint)")
+      .option('--target-region <name>', 'region of an s3:// target')
+      .option(
+        '--target-kms-key-id <id>',
+        "KMS key id or ARN for an s3:// target (default: the store's key if the target accepts it, otherwise the target bucket's default)",
+        kmsKey,
+      )
+      .option('--json', 'print the result as JSON')
       .action(async (address: string, options: Options) => cli.exit(await onStores(cli, address, options, work)))
   }
-  declare('create', 'copy what the target lacks of a consistent cut, and delete expired backups', create, sub =>
+  declare('create', 'create a consistent, incremental backup, and delete expired backups', create, sub =>
     sub
       // If the host passes its own streams, the command runs in its caller's process, whose priority must not be lowered.
       .hook('preAction', () => (cli.host.streams === undefined ? giveWay() : undefined))
-      .requiredOption('--store <url>', 'the store of the cluster')
-      .option('--keep <time>', 'when it expires: 12h, 90d, or forever. Default: 30d', duration)
-      .option('--full', 'compare each object with its copy, and repair damaged copies'),
+      .requiredOption('--store <path|url>', 'object store of the cluster to back up (required)')
+      .option('--keep <duration>', 'how long to keep the backup, such as 12h, 90d or forever (default: 30d)', duration)
+      .option('--full', 'compare every object with its backup copy, and repair damaged copies'),
   )
-  declare('list', 'show the backups', list, sub => sub)
-  declare('verify', 'read all backups, and compare their checksums', verify, sub => sub.option('--id <id>', 'only this backup'))
-  declare('expire', 'delete expired backups, but never the newest one', expire, sub =>
+  declare('list', 'list the backups', list, sub => sub)
+  declare('verify', 'read all backups and verify their checksums', verify, sub => sub.option('--id <id>', 'verify only this backup'))
+  declare('expire', 'delete expired backups; the newest backup is always kept', expire, sub =>
     sub
-      .option('--before <time>', 'also those from before this time or age, such as 7d', time)
-      .option('--id <id>', 'also this one')
+      .option('--before <time>', 'also delete backups older than this timestamp or duration, such as 7d', time)
+      .option('--id <id>', 'also delete this backup')
       .option(...yesOption),
   )
-  declare('restore', 'make a new cluster of a backup, or add one of its topics to a cluster', restoreBackup, sub =>
+  declare('restore', 'restore a backup as a new cluster, or restore one topic into an existing cluster', restoreBackup, sub =>
     sub
-      .requiredOption('--store <url>', 'an empty store; with --topic, that of the cluster')
-      .option('--at <time>', 'the newest backup up to this time or age, such as 2h. Default: the newest', time)
-      .option('--id <id>', 'this backup')
-      .option('--erasures-from <url>', 'the store of the original, to repeat the erasures that no backup has yet')
-      .option('--topic <name>', 'only this topic')
-      .option('--as <name>', 'its new name')
-      .option('--skip-schemas', 'neither copy its schemas, nor compare them with those of the cluster')
-      .option('--keep-records', 'turn retention off, so that brokers do not delete what has expired since the backup'),
+      .requiredOption(
+        '--store <path|url>',
+        "object store to restore into: an empty store or, with --topic, the existing cluster's store (required)",
+      )
+      .option(
+        '--at <time>',
+        'restore the newest backup as of this timestamp or this long ago, such as 2h (default: the newest backup)',
+        time,
+      )
+      .option('--id <id>', 'restore the backup with this id')
+      .option(
+        '--erasures-from <path|url>',
+        "the original cluster's store, used to reapply erasures that are not yet recorded in any backup",
+      )
+      .option('--topic <name>', 'restore only this topic')
+      .option('--as <name>', 'with --topic: restore the topic under this name')
+      .option('--skip-schemas', "with --topic: do not copy the topic's schemas or compare them with the cluster's")
+      .option('--keep-records', 'disable retention, so that brokers do not delete records that have expired since the backup'),
   )
 }
 
@@ -132,7 +149,7 @@ async function verify({ places, options: { id }, terminal, onProgress, warn, sho
   })
   show({ backups: results }, () => {
     for (const { id: name, damage } of results) {
-      terminal.line(`${name} `, damage.length === 0 ? { text: 'is whole', style: 'green' } : { text: 'is damaged', style: 'red' })
+      terminal.line(`${name} `, damage.length === 0 ? { text: 'is intact', style: 'green' } : { text: 'is damaged', style: 'red' })
       for (const { key, problem } of damage) terminal.line(`  ${key} ${problem}`)
     }
   })
@@ -151,17 +168,20 @@ async function expire({ places, options: { before = 0, id, yes }, terminal, warn
     { warn },
   )
   if (id !== undefined && !expired.includes(id))
-    throw new BackupError(`there is no backup ${id}, or it is the newest one`, 'bayou backup list shows the backups.')
+    throw new BackupError(
+      `cannot delete the backup ${id}: it does not exist, or it is the newest backup`,
+      'Run bayou backup list to see the backups.',
+    )
   if (damaged !== undefined) warn(unsweptText(damaged))
-  else if (!isSwept) warn('files of deleted backups stay until the next expiry, because a backup is running')
+  else if (!isSwept) warn('a backup is in progress, so the files of the deleted backups are kept until backups are next expired')
   show({ expired, isSwept }, () => terminal.line(`Deleted ${counted(expired.length, 'backup')}.`))
 }
 
 async function restoreBackup({ places, options, terminal, onProgress, warn, show }: Run): Promise<void> {
   const { store, id, at, erasuresFrom, topic: from, as: name = from, keepRecords: keepsRecords = false } = options
-  if (from === undefined && name !== undefined) throw usageError('--as needs --topic')
-  if (from === undefined && options.skipSchemas === true) throw usageError('--skip-schemas needs --topic')
-  if (id !== undefined && at !== undefined) throw usageError('--id and --at exclude each other')
+  if (from === undefined && name !== undefined) throw usageError('--as requires --topic')
+  if (from === undefined && options.skipSchemas === true) throw usageError('--skip-schemas requires --topic')
+  if (id !== undefined && at !== undefined) throw usageError('--id and --at cannot be used together')
   const topic = from === undefined ? undefined : { from, name: name!, skipsSchemas: options.skipSchemas }
   const request = { id, atMs: at, erasuresFrom, topic, keepsRecords, onProgress, warn }
   const { backup: used, clusterId, repeated, knownUntilMs, schemas, leftOut } = await restore(places, store, request)
@@ -173,11 +193,11 @@ async function restoreBackup({ places, options, terminal, onProgress, warn, show
       const what = topic === undefined ? `The cluster ${clusterId} in ${store}` : `The topic ${topic.name}`
       terminal.line(`${what} is restored as of ${timeText(used.atMs)}, from backup ${used.id}.`)
       for (const [subject, versions] of Map.groupBy(schemas, one => one.subject))
-        terminal.line(`The subject ${subject} has got ${counted(versions.length, 'version')}.`)
+        terminal.line(`Restored ${counted(versions.length, 'version')} of the subject ${subject}.`)
       for (const line of lines) terminal.line(line)
       for (const one of erasures)
         terminal.line(
-          `Brokers erase ${counted(one.records, 'record')} of ${one.topic} again${one.searches ? ', and those that fingerprints find' : ''}: ` +
+          `The brokers will erase ${counted(one.records, 'record')} of ${one.topic} again${one.searches ? ", plus any that match the erasure's fingerprints" : ''}. To wait for this, run: ` +
             `bayou erase ${one.topic} --receipt ${one.id} --wait`,
         )
       if (knownUntilMs !== null)
@@ -221,7 +241,7 @@ async function onStores({ host }: Cli, address: string, options: Options, work: 
       })
     } catch (error) {
       if (error instanceof BackupError) throw new ApiError(409, 'BACKUP_FAILED', error.message, error.hint)
-      throw error instanceof StoreError ? new ApiError(503, 'STORE_FAILED', `a store cannot be used: ${error.message}`) : error
+      throw error instanceof StoreError ? new ApiError(503, 'STORE_FAILED', `cannot access a store: ${error.message}`) : error
     } finally {
       terminal.progress(null)
       await terminal.flushed()
@@ -237,17 +257,18 @@ function progressText({ step, bytes, bytesTotal }: Progress): string {
 function duration(text: string): number {
   if (text.toLowerCase() === 'forever') return Infinity
   const [, count, unit] = /^(\d{1,7})([smhd])$/.exec(text) ?? []
-  if (unit === undefined) throw new InvalidArgumentError('It is a time such as 12h or 90d, or forever.')
+  if (unit === undefined) throw new InvalidArgumentError('Expected a duration such as 12h or 90d, or forever.')
   return Number(count) * unitMs[unit as keyof typeof unitMs]
 }
 
 function kmsKey(text: string): string {
-  if (!/^[!-~]{1,1000}$/.test(text)) throw new InvalidArgumentError('It is the id or ARN of a key.')
+  if (!/^[!-~]{1,1000}$/.test(text)) throw new InvalidArgumentError('Expected a KMS key id or ARN.')
   return text
 }
 
 function time(text: string): number {
   const ms = timeOf(text)
-  if (ms === null) throw new InvalidArgumentError('It is an age (15m, 2h, 7d) or a time with a zone (2026-12-01T00:00:00Z).')
+  if (ms === null)
+    throw new InvalidArgumentError('Expected a duration (15m, 2h, 7d) or a timestamp with a time zone (2026-12-01T00:00:00Z).')
   return ms
 }

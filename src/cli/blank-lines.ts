@@ -28,7 +28,7 @@ export class BlankLines {
     if (this.#isJson !== true) return lines
     return lines.filter(one => {
       if (!isBlank(one)) return true
-      if (this.#skipped++ === 0) this.#warn(`line ${one.line} is blank: among JSON lines, blank ones are skipped`)
+      if (this.#skipped++ === 0) this.#warn(`line ${one.line} is blank; blank lines are skipped in JSON Lines input`)
       return false
     })
   }

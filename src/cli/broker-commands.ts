@@ -10,32 +10,35 @@ import { exitCodes } from './exit-codes.ts'
 import type { Cli } from './host.ts'
 import { addFlags, addHelpForAll, withConfig } from './settings-flags.ts'
 
-const store = 'a path, a bucket (s3://, gs://, az://) or memory:'
-const config = 'a file with settings'
+const store = 'object store: a path, a bucket (s3://, gs://, az://) or memory: (default: ./bayou-data)'
+const config = 'configuration file with broker settings'
 
 export function serve(command: Command, cli: Cli): void {
   const shown = {
-    listen: 'for Kafka clients (127.0.0.1:9092)',
-    advertise: 'the address that clients are told',
-    http: 'console, API, metrics (127.0.0.1:9644)',
+    listen: 'Kafka listener (default: 127.0.0.1:9092)',
+    advertise: 'address given to clients (default: --listen)',
+    http: 'console/API/metrics (default: 127.0.0.1:9644)',
     store,
     config,
-    profile: 'low-latency, balanced or low-cost',
-    'node.id': 'another one for each broker (0)',
-    processes: 'brokers on this machine (1)',
-    'log.level': 'error, warn, info or debug (info)',
-    'num.partitions': 'of new topics (4)',
-    'table.value.format': 'auto: fields become columns (bytes)',
-    'table.flush.interval.ms': 'between commits, at most (60000)',
+    profile: 'preset: low-latency, balanced or low-cost',
+    'node.id': 'unique broker id (default: 0)',
+    processes: 'brokers to run on this machine (default: 1)',
+    'log.level': 'error, warn, info or debug (default: info)',
+    'num.partitions': 'partitions per new topic (default: 4)',
+    'table.value.format': 'auto maps fields to columns (default: bytes)',
+    'table.flush.interval.ms': 'maximum time between commits (default: 60000)',
   }
   addHelpForAll(addFlags(command, shown))
-    .addHelpText('after', '\nEach flag is also a variable: BAYOU_NODE_ID. bayou config prints all values.')
+    .summary(command.description())
+    .description(
+      `${command.description()}. Each flag is also an environment variable, such as BAYOU_NODE_ID. bayou config prints all values.`,
+    )
     .action(() => withConfig(command, cli, loaded => cli.host.serve(loaded)))
 }
 
 export function printConfig(command: Command, cli: Cli): void {
   const { host } = cli
-  addHelpForAll(addFlags(command.option('--json', 'as JSON'), { config })).action(({ json }: { json?: boolean }) =>
+  addHelpForAll(addFlags(command.option('--json', 'print the result as JSON'), { config })).action(({ json }: { json?: boolean }) =>
     withConfig(command, cli, async given => {
       const { loaded, providers } = await withStoreDefaults(given, host.environment)
       host.out(json === true ? configJson(loaded) : configTable(loaded))
@@ -48,13 +51,13 @@ export function printConfig(command: Command, cli: Cli): void {
 
 export function drain(command: Command, cli: Cli): void {
   const shown = {
-    store: 'the store of the broker',
+    store: 'object store that the broker uses (default: ./bayou-data)',
     config,
-    'node.id': 'the id of the broker',
-    processes: 'also the brokers with the following ids',
-    'shutdown.timeout.ms': 'how long to wait',
+    'node.id': 'id of the broker to drain (default: 0)',
+    processes: 'number of brokers to drain, with consecutive ids starting at --node-id (default: 1)',
+    'shutdown.timeout.ms': 'maximum time to wait for the topics to move (default: 25000)',
   }
-  addFlags(command.option('--json', 'print JSON'), shown).action(({ json }: { json?: boolean }) =>
+  addFlags(command.option('--json', 'print the result as JSON'), shown).action(({ json }: { json?: boolean }) =>
     withConfig(command, cli, loaded => cli.host.drain(loaded, json === true)),
   )
 }

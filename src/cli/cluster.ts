@@ -14,16 +14,16 @@ const healthStyles = { ok: 'green', degraded: 'yellow', down: 'red' } as const
 
 export function cluster(command: Command, cli: Cli): void {
   onBroker(
-    command.command('describe').alias('info').description('show the brokers; over HTTP also their health and the monthly bill'),
+    command.command('describe').alias('info').description('show the brokers and, over HTTP, their health and the estimated monthly cost'),
     cli,
     describe,
   )
   onBroker(
     command
       .command('settings')
-      .description('show the settings of a running broker, without secrets')
-      .option('--id <number>', 'the broker. Default: the one that answers', wholeNumber)
-      .option('-a, --all', 'also those that are not set'),
+      .description("show a running broker's settings, with secrets hidden")
+      .option('--id <id>', 'broker id (default: the broker that receives the request)', wholeNumber)
+      .option('-a, --all', 'include settings that have their default value'),
     cli,
     settings,
   )
@@ -39,7 +39,7 @@ async function describe({ api, terminal, show }: Session): Promise<void> {
         titles,
         result.brokers.map(one => [String(one.id), formatAddress(one), one.rack, one.topics, one.partitions]),
       )
-      terminal.note('Health and the bill need the HTTP port (BAYOU_URL), and DESCRIBE on the cluster.')
+      terminal.note('To see health and cost, set the HTTP address (--url or BAYOU_URL). This requires DESCRIBE permission on the cluster.')
     })
   }
   const { clusterId, store, health, topics, partitions, internal, groups, brokers, placement, bill } = overview

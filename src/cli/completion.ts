@@ -48,7 +48,7 @@ const knownValues: Readonly<Record<string, readonly string[]>> = { from: positio
 
 export function completion(command: Command, cli: Cli): void {
   command
-    .addArgument(withChoices(new Argument('<shell>'), Object.keys(scripts)))
+    .addArgument(withChoices(new Argument('<shell>', 'bash, zsh or fish'), Object.keys(scripts)))
     .addOption(new Option('--words').hideHelp())
     .allowExcessArguments()
     .action(async (shell: keyof typeof scripts, { words }: { words?: boolean }) => {

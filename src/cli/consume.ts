@@ -39,15 +39,22 @@ const NEWLINE = Buffer.from('\n')
 
 export function consume(command: Command, cli: Cli): void {
   command
-    .argument('<topic>')
-    .option('-f, --from <position>', 'earliest, latest, an offset, -10 for the last ten, an age (15m) or a time. Default: latest', position)
-    .option('-n, --count <number>', 'end after so many records', wholeNumber)
-    .option('-e, --until-end', 'end at the present end of the topic. The default of --from is then earliest')
-    .option('-p, --partition <number>', 'Default: all', wholeNumber)
-    .option('--uncommitted', 'also records of open and aborted transactions')
-    .option('-v, --verbose', 'partition, offset, time, key and headers before each value, with tabs between')
-    .option('-d, --decode', 'print keys and values that have a schema as JSON. This is the default on a terminal, except with --json')
-    .option('--no-decode', 'print their bytes')
+    .argument('<topic>', 'topic to read')
+    .option(
+      '-f, --from <position>',
+      'where to start: earliest, latest, an offset, -10 for the last ten records, a duration ago (15m) or a timestamp (default: latest)',
+      position,
+    )
+    .option('-n, --count <number>', 'exit after this many records', wholeNumber)
+    .option('-e, --until-end', 'exit at the current end offset; --from then defaults to earliest')
+    .option('-p, --partition <number>', 'read only this partition (default: all)', wholeNumber)
+    .option('--uncommitted', 'include records from open and aborted transactions (read_uncommitted)')
+    .option('-v, --verbose', 'print the partition, offset, timestamp, key and headers before each value, separated by tabs')
+    .option(
+      '-d, --decode',
+      'decode keys and values that have a schema, and print them as JSON (default: on for a terminal, unless --json is set)',
+    )
+    .option('--no-decode', 'print keys and values without decoding them')
   onBroker(command, cli, run)
 }
 
@@ -81,7 +88,7 @@ async function print(session: Session, options: Options, topic: string): Promise
         signal,
       )) {
         if (resumeUntilMs === 0 && options.from === undefined && !untilEnd)
-          terminal.note('Waiting for new records. --from earliest shows the old ones.')
+          terminal.note('Waiting for new records. Use --from earliest to read existing records.')
         // Show progress only if the output is a file. In a pipeline, the line would mix with the output of the next program.
         terminal.progress(terminal.isFile ? () => `Read ${counted(printed, 'record')}` : null)
         if (records.length > 0) await terminal.write(json ? asJson(records, topic) : asLines(records, verbose, terminal))
@@ -95,7 +102,7 @@ async function print(session: Session, options: Options, topic: string): Promise
       return
     } catch (error) {
       if (signal.aborted) return
-      if (resumeUntilMs === null && isTransient(error)) terminal.note(`${error.message}; trying to continue`)
+      if (resumeUntilMs === null && isTransient(error)) terminal.note(`${error.message}; retrying`)
       resumeUntilMs ??= Date.now() + RESUME_MS
       if (!isTransient(error) || Date.now() > resumeUntilMs) throw error
       await sleep(RESUME_PAUSE_MS)
@@ -122,7 +129,7 @@ function noteFailures(records: readonly TopicRecord[], reasons: Set<string>, ter
     const reason = decodedValue?.error ?? null
     if (reason === null || reasons.has(reason) || reasons.size >= REASONS_MAX) continue
     reasons.add(reason)
-    terminal.note(`The value at ${partition}:${offset} is not decoded: ${reason}`)
+    terminal.note(`Cannot decode the value at partition ${partition}, offset ${offset}: ${reason}`)
   }
 }
 
@@ -136,7 +143,11 @@ function isTransient(error: unknown): error is ApiError {
 async function startOf({ api }: Session, reading: Input<'GET /topics/:topic/records'>, from: Position | undefined): Promise<Start> {
   if (from === undefined || typeof from === 'string') return { from }
   if (!('shift' in from)) return from
-  if (from.shift >= 0 || from.shift < -LAST_MAX) throw usageError(`--from with a sign is from -1 to -${LAST_MAX}, for the last records`)
+  if (from.shift >= 0 || from.shift < -LAST_MAX)
+    throw usageError(
+      `--from ${from.shift < 0 ? '' : '+'}${from.shift} is out of range: a relative offset must be between -1 and -${LAST_MAX}`,
+      'For example, --from -10 reads the last ten records.',
+    )
   return {
     cursor: (await api.call('GET /topics/:topic/records', { ...reading, from: 'latest', limit: -from.shift, truncate: 1 })).previous,
   }

@@ -16,13 +16,19 @@ const unitBytes = new Map(Object.entries({ kB: 1e3, KB: 1e3, MB: 1e6, GB: 1e9, K
 const COUNT_MAX = 100_000
 
 export function addLoadOptions(command: Command): Command {
-  command.optionsGroup('Sizing a cluster, without a broker:')
+  command.optionsGroup('Cluster sizing options (no broker required):')
   for (const option of [
-    new Option('--in <rate>', 'what producers send, such as 100MB/s').argParser(byteRate),
-    new Option('--out <rate>', 'what all consumers read. Default: the same').argParser(byteRate),
-    new Option('--tables <number>', 'topics that share the load evenly. Default: 1').argParser(count),
-    withChoices(new Option('--values <format>', 'what the tables hold. Default: bytes'), Object.keys(cpuSecondsPerGB.tables)),
-    new Option('--retention-hours <number>', 'how long the tables keep records. Default: 24').argParser(count),
+    new Option('--in <rate>', 'total producer throughput, such as 100MB/s').argParser(byteRate),
+    new Option('--out <rate>', 'total consumer throughput (default: same as --in)').argParser(byteRate),
+    new Option('--tables <number>', 'number of topics that share the load evenly (default: 1)').argParser(count),
+    withChoices(
+      new Option(
+        '--values <format>',
+        'kind of message values: bytes for no typed columns, json for flat JSON events, or nested for JSON events with arrays (default: bytes)',
+      ),
+      Object.keys(cpuSecondsPerGB.tables),
+    ),
+    new Option('--retention-hours <hours>', 'how long the tables retain records (default: 24)').argParser(count),
   ])
     command.addOption(option.conflicts(['metrics', 'store', 'seconds', 'url', 'broker']))
   return command
@@ -33,7 +39,7 @@ export function hasLoad(options: LoadOptions): boolean {
 }
 
 export function loadOf({ in: rate = 0, out = rate, tables = 1, values = 'bytes', retentionHours = 24 }: LoadOptions): Load {
-  if (rate === 0) throw usageError('sizing a cluster needs --in with a rate above 0, such as --in 100MB/s')
+  if (rate === 0) throw usageError('sizing a cluster requires --in with a rate above 0, such as --in 100MB/s')
   return { inBytesPerSecond: rate, outBytesPerSecond: out, tables, values, retentionHours }
 }
 
@@ -42,14 +48,14 @@ export function byteRate(text: string): number {
   if (text === '0') return 0
   const [, amount, unit = ''] = /^(\d{1,15}(?:\.\d{1,15})?) ?([A-Za-z]+)(?:\/s)?$/.exec(text) ?? []
   const size = unitBytes.get(unit)
-  if (size === undefined) throw new InvalidArgumentError('It is a number with kB, MB, GB, KiB, MiB or GiB, such as 100MB/s.')
+  if (size === undefined) throw new InvalidArgumentError('Expected a number with a unit (kB, MB, GB, KiB, MiB or GiB), such as 100MB/s.')
   const rate = Math.round(Number(amount) * size)
-  if (rate > 1e12) throw new InvalidArgumentError('It must be at most 1000GB/s.')
+  if (rate > 1e12) throw new InvalidArgumentError('The maximum is 1000GB/s.')
   return rate
 }
 
 function count(text: string): number {
   const value = wholeNumber(text)
-  if (value < 1 || value > COUNT_MAX) throw new InvalidArgumentError(`It must be from 1 to ${COUNT_MAX}.`)
+  if (value < 1 || value > COUNT_MAX) throw new InvalidArgumentError(`Expected an integer from 1 to ${COUNT_MAX}.`)
   return value
 }

@@ -37,12 +37,12 @@ const WITHOUT_API = new Set([401, 403, 404])
  */
 export async function observe(api: Client, metrics: string | undefined, seconds: number | null): Promise<Observed> {
   const take = (): Promise<Samples> =>
-    metrics === undefined ? ofCluster(api) : ofMetrics(api, metrics, 'Without --metrics, all brokers of a cluster count.')
+    metrics === undefined ? ofCluster(api) : ofMetrics(api, metrics, 'Omit --metrics to count all brokers in the cluster.')
   const first = seconds === null ? null : await take()
   if (seconds !== null) await clock.sleep(seconds * 1000)
   const { samples, ...rest } = await take()
   const shares = Array.from(samples, ([id, last]) => ({
-    name: samples.size === 1 ? 'The broker' : `Broker ${id}, which costs most,`,
+    name: samples.size === 1 ? 'The broker' : `Broker ${id}, the most expensive,`,
     usage: usageBetween(first?.samples.get(id) ?? null, last, last.atSeconds),
     setup: last.setup,
   }))
@@ -56,11 +56,11 @@ async function ofCluster(api: Client): Promise<Samples> {
     if (error instanceof ApiError && WITHOUT_API.has(error.status)) return error
     throw error
   })
-  if (answer instanceof ApiError) return await ofMetrics(api, undefined, `It does not tell the usage of the cluster: ${answer.message}.`)
+  if (answer instanceof ApiError) return await ofMetrics(api, undefined, `It did not report cluster-wide usage: ${answer.message}.`)
   const all = { samples: new Map<number, TimedSample>(), lacks: [] as string[], unopenedTables: 0 }
   for (const { id, usage } of answer.brokers) {
     if (usage === null) {
-      all.lacks.push(`Broker ${id} is not counted: it does not answer, or runs an earlier release.`)
+      all.lacks.push(`Broker ${id} is not counted: it did not respond, or runs an older release.`)
       continue
     }
     const { startedAt, sampledAt, storedBytes, zoneBytes, setup, unopenedTables } = usage
@@ -69,7 +69,7 @@ async function ofCluster(api: Client): Promise<Samples> {
     all.samples.set(id, { ...times, requests, storedBytes, zoneBytes, ...(setup !== null && { setup }) })
     all.unopenedTables += unopenedTables
   }
-  return all.samples.size > 0 ? all : await ofMetrics(api, undefined, 'No member of the cluster answers.')
+  return all.samples.size > 0 ? all : await ofMetrics(api, undefined, 'No cluster member reported its usage.')
 }
 
 async function ofMetrics(api: Client, metrics: string | undefined, reason: string): Promise<Samples> {
@@ -78,10 +78,15 @@ async function ofMetrics(api: Client, metrics: string | undefined, reason: strin
   try {
     text = await (await api.fetch(metrics === undefined ? name : (URL.parse(metrics)?.search ?? ''))).text()
   } catch (error) {
-    throw error instanceof ApiError ? new ApiError(error.status, error.code, `${name} cannot be read: ${error.message}`) : error
+    throw error instanceof ApiError ? new ApiError(error.status, error.code, `cannot read ${name}: ${error.message}`) : error
   }
   const sample = sampleOf(text)
-  if (sample === null) throw new ApiError(502, 'NO_METRICS', `${name} has no metrics of a broker that uses its store: the path is /metrics`)
+  if (sample === null)
+    throw new ApiError(
+      502,
+      'NO_METRICS',
+      `${name} returned no object store metrics from a Bayou broker; check that the URL path is /metrics`,
+    )
   const samples = new Map([[null, { ...sample, atSeconds: clock.now() / 1000 }]])
   return { samples, lacks: [`Only this broker is counted. ${reason}`], unopenedTables: 0 }
 }

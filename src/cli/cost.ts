@@ -33,9 +33,12 @@ const { clock } = realEnv
 
 export function cost(command: Command, cli: Cli): void {
   command
-    .option('--metrics <url>', 'count only the broker with these metrics: http://host:port/metrics. Default: all brokers')
-    .option('--store <url>', 'the store of a broker, which is listed. Without --url or --metrics, only its writes are known')
-    .option('--seconds <number>', 'observe the metrics for so long, instead of since the start of the broker', Number)
+    .option('--metrics <url>', 'estimate for one broker only, from its metrics at http://host:port/metrics (default: all brokers)')
+    .option(
+      '--store <path|url>',
+      'estimate by listing the objects in this store; without --url or --metrics, the only requests counted are writes',
+    )
+    .option('--seconds <seconds>', 'sample the metrics for this long (default: use the totals since the broker started)', Number)
   addLoadOptions(addCommonOptions(command)).action(async (options: CostOptions & LoadOptions) =>
     cli.exit(await (hasLoad(options) ? printSizing : printCost)(options, cli.host)),
   )
@@ -63,7 +66,9 @@ export function printCost(options: CostOptions, host: SessionHost): Promise<numb
     const unopened = stored === null ? observed!.unopenedTables : 0
     const lacks = [
       ...(observed?.lacks ?? []),
-      ...(unopened === 0 ? [] : [`The storage lacks ${counted(unopened, 'table')} that no broker has opened yet. --store counts all.`]),
+      ...(unopened === 0
+        ? []
+        : [`The storage estimate excludes ${counted(unopened, 'table')} that no broker has opened yet. Use --store to count all tables.`]),
     ]
     const sources = [
       ...(observed === null
@@ -71,7 +76,7 @@ export function printCost(options: CostOptions, host: SessionHost): Promise<numb
         : [`${minutes(usage.seconds)} of requests${observed.brokers > 1 ? ` by ${observed.brokers} brokers` : ''}`]),
       ...(stored === null
         ? []
-        : [`${stored.objects} objects${observed === null ? ', as far as they show the writes of the last hour' : ''}`]),
+        : [`${stored.objects} objects${observed === null ? ", from which the last hour's writes are inferred" : ''}`]),
     ]
     const stores = billsAsJson(storePrices.map(prices => monthlyBill(usage, prices)))
     const setup = observed?.setup

@@ -95,26 +95,26 @@ export class CsvColumn {
       warn(`the column ${this.name} is sent as numbers, so ${effect}. To keep it as text, use --text ${this.name}`)
     if (this.#marks.length === 2 && this.#marked !== undefined) {
       if (likelyMark === undefined || !this.#marked.includes(likelyMark)) {
-        const message = `the mark of ${this.#marked} may separate decimals or thousands; nothing was sent`
+        const message = `the separator in ${this.#marked} could be a decimal or a thousands separator; nothing was sent`
         throw new ApiError(
           400,
           'INVALID_RECORD',
           message,
-          `Name the decimal mark with --decimal . or --decimal , or use --text ${this.name}`,
+          `Set the decimal separator with --decimal . or --decimal , or keep the column as text with --text ${this.name}`,
         )
       }
       this.#marks = [likelyMark]
-      warn(`in the column ${this.name}, the mark of ${this.#marked} is read as that of decimals. Otherwise name it with --decimal`)
+      warn(`in the column ${this.name}, the separator in ${this.#marked} is read as a decimal separator. If that is wrong, set --decimal`)
     }
     const [mark] = this.#marks
     const mayBeVersions = this.#scales.size > 1 || this.#isNamedVersion
-    if (mark === ',' && hasCommas && !this.#hasGivenMark) warnOfNumbers(`the comma is the decimal mark, as for ${this.#marked}`)
-    else if (mark !== undefined && this.#code !== undefined) warnOfNumbers(`${this.#code} has an exponent`)
-    else if (mark === '.' && this.#zeroEnded !== undefined && mayBeVersions) warnOfNumbers(`${this.#zeroEnded} loses its last zero`)
+    if (mark === ',' && hasCommas && !this.#hasGivenMark) warnOfNumbers(`the comma is read as a decimal separator, as in ${this.#marked}`)
+    else if (mark !== undefined && this.#code !== undefined) warnOfNumbers(`${this.#code} is read as scientific notation`)
+    else if (mark === '.' && this.#zeroEnded !== undefined && mayBeVersions) warnOfNumbers(`${this.#zeroEnded} loses its trailing zero`)
     if (this.#other !== undefined && !this.#isId && this.#numbers * 2 >= this.#cells && this.#numbers > 0)
       warn(`the column ${this.name} is sent as text, because ${this.#other} is not a number like the others`)
     if (this.#padded !== undefined && (this.#isKey || (this.#marks.length === 0 && !this.#isBoolean)))
-      warn(`the column ${this.name} is sent with the spaces around its cells, as in ${this.#padded}`)
+      warn(`the column ${this.name} is sent with leading or trailing spaces in its values, as in ${this.#padded}`)
   }
 
   /** Returns the cell as a `"name":value` member of a JSON object. Numbers keep their digits. */

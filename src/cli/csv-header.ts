@@ -11,7 +11,7 @@ export interface Header {
   readonly line: number
 }
 
-export const HEADER_HINT = 'The first row must name each column once. Remove titles above it.'
+export const HEADER_HINT = 'The first row must give each column a unique name. Remove any title rows above it.'
 export const COLUMNS_HINT = 'If the file has no header, name its columns with --columns a,b,c.'
 
 /** `given` are the names that the user has chosen, if any. Throws ApiError. */
@@ -25,7 +25,7 @@ export function headerOf(first: Row, layout: CsvLayout, given: readonly string[]
   const figure = figureIn(cells, below)
   const hasLabels = figure === undefined && isLabelled(cells, below, layout.isFromR)
   const datum = figure ?? (hasLabels ? undefined : cellOfItsKind(cells, below))
-  if (datum !== undefined) warn(`line ${first.line} is taken as the header, but looks like data because of ${datum}. ${COLUMNS_HINT}`)
+  if (datum !== undefined) warn(`line ${first.line} is used as the header, but looks like data because of ${datum}. ${COLUMNS_HINT}`)
   const names = hasLabels ? cells.with(0, unusedName('index', cells)) : cells
   return { names: distinct(names, `the header in line ${first.line}`), hasLabels, line: first.line }
 }
@@ -92,6 +92,6 @@ function unusedName(name: string, taken: readonly string[]): string {
 function distinct(names: readonly string[], source: string): readonly string[] {
   const seen = new Set<string>()
   for (const name of names.filter(isFilled))
-    if (seen.size === seen.add(name).size) throw invalid(`${source} has the name ${name} twice`, HEADER_HINT)
+    if (seen.size === seen.add(name).size) throw invalid(`${source} has the duplicate column name ${name}`, HEADER_HINT)
   return names
 }

@@ -42,7 +42,7 @@ export async function layoutOf(input: Buffer, given: string | undefined): Promis
   const fitting = [plain, even, splitting].find(some => some.length > 0) ?? [readings[0]!]
   if (fitting.length === 1) return fitting[0]!
   const names = fitting.map(({ delimiter }) => JSON.stringify(delimiter)).join(' or ')
-  throw invalid(`the cells may be separated by ${names}`, 'Choose one with --delimiter.')
+  throw invalid(`the delimiter is ambiguous: it could be ${names}`, 'Choose one with --delimiter.')
 }
 
 /** Yields the rows that are not blank, in arrays of at least one. Throws ApiError. */
@@ -66,8 +66,8 @@ export async function* rowsOf(input: Buffer, { delimiter, skippedLines, isSpaced
     if (rows.length > 0) yield rows.splice(0)
     if (error instanceof CsvError)
       throw invalid(
-        `line ${String(error['lines'])} has a quote that does not enclose a cell`,
-        'Enclose the cell in quotes, and double those in it.',
+        `line ${String(error['lines'])} has a misplaced or unclosed quote`,
+        'Enclose the whole field in double quotes, and write each quote inside it as "".',
       )
     if (error instanceof Error) throw error
   }

@@ -6,6 +6,7 @@ import type { DerivedFailure, DerivedTopic, DerivedTrial } from '../http/api/con
 import { acceptSqlComments, pairs, wholeNumber, withChoices } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'
+import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'
 import { onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
@@ -28,26 +29,39 @@ interface Configured {
 
 export function derive(command: Command, cli: Cli): void {
   acceptSqlComments(command)
-  const verb = (name: string, description: string): Command => command.command(name).description(description)
-  const named = (name: string, description: string): Command => verb(name, description).argument('<topic>')
+  const verb = subcommandsOf(command, {})
+  const named = (name: string, description: string): Command => verb(name, description).argument('<topic>', 'derived topic name')
   const withQuery = (one: Command): Command =>
     one
-      .addOption(withChoices(new Option('--from <where>', 'where it begins in a new source. Default: earliest'), ['earliest', 'latest']))
       .addOption(
-        withChoices(new Option('--on-error <what>', 'list failed records in TOPIC.errors, or stop at the first. Default: list'), [
-          'list',
-          'stop',
+        withChoices(new Option('--from <position>', 'where to start reading a new source topic: earliest or latest (default: earliest)'), [
+          'earliest',
+          'latest',
         ]),
       )
-      .option('--skip-filtered', 'write no tombstone for a record that yields no row')
-      .option('--no-skip-filtered', 'let such a record delete its key from a compacted topic')
-      .option('--dry-run', 'only check the query, and show its columns and first rows')
+      .addOption(
+        withChoices(
+          new Option(
+            '--on-error <action>',
+            'how to handle a record that fails: list skips it and logs it in TOPIC.errors; stop halts the derived topic (default: list; alter keeps the current choice)',
+          ),
+          ['list', 'stop'],
+        ),
+      )
+      .option('--skip-filtered', 'do not write a tombstone for a source record that the query filters out')
+      .option('--no-skip-filtered', 'write a tombstone for a filtered-out record, which deletes its key from a compacted topic')
+      .option('--dry-run', 'validate the query and show its columns and first rows without changing anything')
 
   onBroker(verb('list', 'list the derived topics with their state and lag'), cli, list)
 
-  const create = withQuery(named('create', 'create a topic that gets the rows of a query, each exactly once').argument('<query>'))
-    .option('-p, --partitions <number>', 'default: the most that a source has', wholeNumber)
-    .option('-c, --config <name=value>', 'a config of the topic; may be repeated', pairs)
+  const create = withQuery(
+    named('create', 'create a topic that continuously receives the results of a SQL query, exactly once').argument(
+      '<query>',
+      'SQL query over the source topics',
+    ),
+  )
+    .option('-p, --partitions <number>', 'number of partitions (default: the highest partition count of the source topics)', wholeNumber)
+    .option('-c, --config <name=value>', 'topic config (repeatable)', pairs)
   onBroker(create, cli, async (session, options: QueryOptions, name: string) => {
     const { from, onError, skipFiltered, partitions, config = [] } = options
     const definition = { sql: create.processedArgs[1] as string, from, skipFiltered, partitions, configs: Object.fromEntries(config) }
@@ -60,48 +74,55 @@ export function derive(command: Command, cli: Cli): void {
     for (const warning of created.warnings) session.terminal.warn(warning)
   })
 
-  onBroker(named('status', 'show the query, the state and the lag of a derived topic'), cli, async (session, _: never, topic: string) =>
+  onBroker(named('status', "show a derived topic's query, state and lag"), cli, async (session, _: never, topic: string) =>
     printStatus(session, await session.api.call('GET /derived-topics/:topic', { topic })),
   )
 
-  const errors = named('errors', 'show the last source records that have failed').option('-n, --limit <number>', 'default: 20', wholeNumber)
+  const errors = named('errors', 'show the most recent source records that failed').option(
+    '-n, --limit <number>',
+    'maximum number of records to show (default: 20)',
+    wholeNumber,
+  )
   onBroker(errors, cli, async ({ api, terminal, show }, { limit }: { limit?: number }, topic: string) => {
     const found = await api.call('GET /derived-topics/:topic/errors', { topic, limit })
     show(found, () => (found.failures.length === 0 ? terminal.line('No record has failed.') : printFailures(terminal, found.failures)))
   })
 
-  const alter = withQuery(named('alter', 'set another query for the records that follow').argument('[query]')).option(...yesOption)
+  const alter = withQuery(
+    named('alter', 'change the query or the error handling for subsequent records').argument('[query]', 'new SQL query'),
+  ).option(...yesOption)
   onBroker(alter, cli, async (session, { from, onError, skipFiltered, yes, dryRun: isDry }: QueryOptions, topic: string) => {
     const sql = alter.processedArgs[1] as string | undefined
-    if (sql === undefined && (isDry === true || skipFiltered !== undefined)) throw usageError('pass a query')
-    if (sql === undefined && onError === undefined) throw usageError('pass a query or --on-error')
+    if (sql === undefined && (isDry === true || skipFiltered !== undefined))
+      throw usageError('--dry-run, --skip-filtered and --no-skip-filtered require a query', 'Pass the query after the topic name.')
+    if (sql === undefined && onError === undefined) throw usageError('nothing to change', 'Pass a query or --on-error.')
     const query = { sql: sql!, from, skipFiltered }
     if (isDry === true)
       return printTrial(session, (await tryAlter(session, topic, query)) ?? (await session.api.call('POST /derived-topic-trials', query)))
     if (sql !== undefined && yes !== true && session.terminal.streams.stdin.isTTY === true) {
       const conflicts = (await tryAlter(session, topic, query))?.conflicts ?? []
       for (const conflict of conflicts) session.terminal.warn(conflict)
-      if (conflicts.length > 0) await session.confirm(`Alter ${topic} all the same?`)
+      if (conflicts.length > 0) await session.confirm(`Alter ${topic} anyway?`)
     }
     printStatus(session, await session.api.call('PATCH /derived-topics/:topic', { topic, sql, from, onError, skipFiltered }))
   })
 
-  onBroker(named('pause', 'read no more records for now'), cli, async (session, _: never, topic: string) =>
+  onBroker(named('pause', 'pause processing of source records'), cli, async (session, _: never, topic: string) =>
     printStatus(session, await session.api.call('POST /derived-topics/:topic/pause', { topic })),
   )
 
-  const resume = named('resume', 'go on after a pause or a stop').option(
+  const resume = named('resume', 'resume a paused or stopped derived topic').option(
     '--skip-lost',
-    'without the records that were deleted before it has read them',
+    'skip source records that were deleted before they were processed',
   )
   onBroker(resume, cli, async (session, { skipLost }: { skipLost?: boolean }, topic: string) =>
     printStatus(session, await session.api.call('POST /derived-topics/:topic/resume', { topic, skipLost })),
   )
 
-  const detach = named('detach', 'remove the query, and leave an ordinary topic').option(...yesOption)
+  const detach = named('detach', 'remove the query, turning the derived topic into a regular topic').option(...yesOption)
   onBroker(detach, cli, async ({ api, terminal, show, confirm }, _: never, topic: string) => {
-    await confirm(`Remove the query of ${topic}? It cannot be set again.`)
-    show(await api.call('DELETE /derived-topics/:topic', { topic }), () => terminal.line(`${topic} is an ordinary topic now.`))
+    await confirm(`Remove the query of ${topic}? This cannot be undone.`)
+    show(await api.call('DELETE /derived-topics/:topic', { topic }), () => terminal.line(`${topic} is now a regular topic.`))
   })
 }
 
@@ -121,7 +142,7 @@ async function tryAlter({ api, terminal }: Session, alters: string, query: { sql
     return await api.call('POST /derived-topic-trials', { ...query, alters })
   } catch (error) {
     if (!(error instanceof ApiError && (error.code === 'INVALID_INPUT' || error.status === 403))) throw error
-    terminal.warn(`The query could not be checked against ${alters} and its descendants: ${error.message}`)
+    terminal.warn(`The query could not be checked against ${alters} and the topics derived from it: ${error.message}`)
     return null
   }
 }
@@ -140,7 +161,7 @@ function printTrial({ terminal, show }: Session, trial: DerivedTrial): void {
     if (trial.failures.length > 0) terminal.line()
     if (trial.failures.length > 0) printFailures(terminal, trial.failures)
     terminal.line()
-    terminal.line(`Tried with the first ${counted(trial.read, 'record')}. Nothing was changed.`)
+    terminal.line(`Tested on the first ${counted(trial.read, 'record')}. Nothing was changed.`)
   })
   for (const warning of trial.warnings) terminal.warn(warning)
 }

@@ -27,22 +27,28 @@ const LABEL_WIDTH = 9
 
 export function doctor(command: Command, cli: Cli): void {
   command
-    .option('--store <url>', 'check this store and its tables instead; no broker has to run')
-    .option('--contract', 'with --store: also test all that Bayou expects of a store, with about 1,300 writes')
-    .option('--verify', 'with --store: also read all objects, and say which records or groups the missing and damaged ones cost')
-    .option('--repair', 'with --verify: give up such data files and entries of the schema registry, and delete damaged hints')
+    .option('--store <path|url>', 'check this object store and its tables instead of a running cluster; no broker is required')
+    .option('--contract', 'with --store: also run the full object store compatibility test (about 1,300 writes)')
+    .option(
+      '--verify',
+      'with --store: also read every object, and report which records or groups are affected by missing or damaged objects',
+    )
+    .option(
+      '--repair',
+      'with --verify: discard missing or damaged data files and schema registry entries (their contents are lost), and delete damaged snapshots and other metadata that can be rebuilt',
+    )
     .option(...yesOption)
-    .option('--strict', 'fail also if there are warnings')
+    .option('--strict', 'exit with code 1 on warnings as well as errors')
   onBroker(command, cli, (session, options: DoctorOptions) => run(session, options, cli.host))
 }
 
 async function run(session: Session, options: DoctorOptions, host: CliHost): Promise<number> {
   const { store, contract = false, verify = false, repair = false, strict } = options
-  if (verify && store === undefined) throw usageError('--verify needs --store')
-  if (repair && !verify) throw usageError('--repair needs --verify')
-  if (contract && store === undefined) throw usageError('--contract needs --store')
+  if (verify && store === undefined) throw usageError('--verify requires --store')
+  if (repair && !verify) throw usageError('--repair requires --verify')
+  if (contract && store === undefined) throw usageError('--contract requires --store')
   const { terminal, show, confirm } = session
-  if (repair) await confirm('Give up the records and schemas of all objects that are missing or damaged?')
+  if (repair) await confirm('Permanently discard the records and schemas in all missing or damaged objects?')
   const findings =
     store === undefined ? ((await ofOwnBroker(options, host)) ?? (await ofCluster(session))) : await ofStore(session, store, options, host)
   const count = (wanted: Finding['severity']): number => findings.filter(({ severity }) => severity === wanted).length
@@ -92,6 +98,6 @@ function asFinding(error: unknown): Finding[] {
   if (!(error instanceof ApiError) || error.code === 'INVALID_INPUT') throw error
   const finding = { id: 'cluster.connection', subject: 'connection' }
   if (error.code !== 'NEEDS_HTTP') return [{ ...finding, severity: 'error', message: sentence(error.message), advice: error.hint ?? null }]
-  const message = 'The store, security, tables and clients were not checked: that needs the HTTP port.'
+  const message = 'The store, security, tables and clients were not checked, because these checks require the HTTP port.'
   return [{ ...finding, severity: 'warning', message, advice: error.hint ?? null }]
 }

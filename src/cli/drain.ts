@@ -18,7 +18,9 @@ const POLL_MS = 200
 export async function drainBrokers(config: Config, json = false): Promise<number> {
   const nodeId = config['node.id']
   if (nodeId === 'auto') {
-    process.stderr.write('bayou: node.id is auto: name the broker with --node-id and --processes 1, or send it SIGTERM\n')
+    process.stderr.write(
+      'bayou: cannot tell which broker to drain, because node.id is auto. Pass its id with --node-id and --processes 1, or send it SIGTERM\n',
+    )
     return exitCodes.badSettings
   }
   const over = new AbortController()
@@ -29,13 +31,15 @@ export async function drainBrokers(config: Config, json = false): Promise<number
     terminal.line(json ? JSON.stringify({ message }) : message)
   }).then(
     () => null,
-    (error: unknown) => (error instanceof StoreError ? `the store cannot be used: ${error.message}` : String(error)),
+    (error: unknown) => (error instanceof StoreError ? `cannot access the store: ${error.message}` : String(error)),
   )
   const problem = await within(realEnv.clock, config['shutdown.timeout.ms'], draining)
   over.abort()
   terminal.progress(null)
   if (problem === null) return exitCodes.ok
-  process.stderr.write(`bayou: ${printable(problem ?? 'not all topics were moved within shutdown.timeout.ms')}\n`)
+  process.stderr.write(
+    `bayou: ${printable(problem ?? `not all topics were moved within shutdown.timeout.ms (${config['shutdown.timeout.ms']} ms). Retry with a higher --shutdown-timeout-ms`)}\n`,
+  )
   return exitCodes.failed
 }
 
@@ -43,8 +47,8 @@ async function run(config: Config, nodeId: number, signal: AbortSignal, say: (me
   const journal = await Journal.open(await openExistingStore(config.store, realEnv, storeOptions(config)), realEnv)
   const live = liveIncarnations(journal.state)
   const own = live.filter(({ brokerId }) => brokerId >= nodeId && brokerId < nodeId + config.processes)
-  if (own.length === 0) return say(`no broker with node id ${nodeId} runs on this store`)
-  if (own.length === live.length) return say('there is no other broker to take the topics')
+  if (own.length === 0) return say(`no broker with node id ${nodeId} is running on this store`)
+  if (own.length === live.length) return say('there is no other broker to take over the topics')
   const pause = async (): Promise<void> => {
     await realEnv.clock.sleep(POLL_MS, signal)
     await journal.poll().catch(() => 0)
@@ -53,6 +57,6 @@ async function run(config: Config, nodeId: number, signal: AbortSignal, say: (me
   if (signal.aborted) return
   for (const { brokerId, incarnation } of own)
     say(
-      `broker ${brokerId} ${ledCount(journal.state, incarnation) === 0 ? 'leads no topics' : 'keeps topics, because no other broker serves'}`,
+      `broker ${brokerId} ${ledCount(journal.state, incarnation) === 0 ? 'leads no topics' : 'still leads topics, because no other broker is available'}`,
     )
 }

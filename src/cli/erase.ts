@@ -29,23 +29,23 @@ const POLL_MS = 1000
 const OUTAGE_MS = 120_000
 
 const stepTexts: Record<Erasure['step'], string> = {
-  rows: 'rewriting the files of the table',
-  history: 'no longer served; deleting earlier versions of the table',
-  lanes: 'no longer served; clearing the write-ahead logs',
+  rows: 'rewriting the table files',
+  history: 'records are no longer served; deleting earlier table versions',
+  lanes: 'records are no longer served; clearing the write-ahead logs',
   done: 'done',
 }
 
 export function erase(command: Command, cli: Cli): void {
   command
-    .argument('<topic>')
-    .option('-k, --key <key>', 'the records with this key; may be repeated', repeated)
-    .option('--key-base64 <key>', 'the same for a key that is no text', base64)
-    .option('--where <condition>', "the records that match this condition in DuckDB's SQL", once)
-    .option('--dry-run', 'only show the preview')
-    .option('-y, --yes', 'erase without a preview and a question')
-    .option('--wait', 'wait for the receipt, which takes a few minutes')
-    .option('--list', 'list the erasures of the topic')
-    .option('--receipt <id>', 'show the receipt of an erasure, or how far it has come')
+    .argument('<topic>', 'topic to erase records from')
+    .option('-k, --key <key>', 'erase the records with this key (repeatable)', repeated)
+    .option('--key-base64 <base64>', 'erase the records with this Base64-encoded binary key (repeatable)', base64)
+    .option('--where <condition>', 'erase the records that match this SQL condition (DuckDB syntax)', once)
+    .option('--dry-run', 'preview the matching records without erasing them')
+    .option('-y, --yes', 'skip the preview and the confirmation prompt')
+    .option('--wait', 'wait until the erasure completes, which takes a few minutes, and print its receipt')
+    .option('--list', "list the topic's erasures")
+    .option('--receipt <id>', "show an erasure's receipt, or its progress if it is still running")
   const warn = (warnings: readonly string[]): void => {
     for (const warning of warnings) cli.host.error(`bayou: warning: ${printable(warning)}\n`)
   }
@@ -53,12 +53,12 @@ export function erase(command: Command, cli: Cli): void {
 }
 
 function base64(text: string, earlier?: readonly string[]): string[] {
-  if (Buffer.from(text, 'base64').toString('base64') !== text) throw new InvalidArgumentError('It must be Base64, with its padding.')
+  if (Buffer.from(text, 'base64').toString('base64') !== text) throw new InvalidArgumentError('Expected Base64 with padding.')
   return repeated(text, earlier)
 }
 
 function once(text: string, earlier?: string): string {
-  if (earlier !== undefined) throw new InvalidArgumentError('Give it once, and join conditions with AND or OR.')
+  if (earlier !== undefined) throw new InvalidArgumentError('Pass --where only once, and combine conditions with AND or OR.')
   return text
 }
 
@@ -67,7 +67,7 @@ async function run(session: Session, options: Options, topic: string, warn: (war
   const { key = [], keyBase64 = [], where, dryRun = false, yes = false, wait = false, list = false, receipt } = options
   const keys = [...key, ...keyBase64.map(text => ({ base64: text }))]
   if ([keys.length > 0, where !== undefined, list, receipt !== undefined].filter(Boolean).length !== 1)
-    throw usageError('pass one of --key, --where, --list and --receipt', `For example: bayou erase ${topic} --key alice`)
+    throw usageError('pass exactly one of --key, --where, --list or --receipt', `For example: bayou erase ${topic} --key alice`)
   if (list) return await listErasures(session, topic)
   if (receipt !== undefined)
     return await report(session, topic, await api.call('GET /topics/:topic/erasures/:id', { topic, id: receipt }), wait)
@@ -81,13 +81,16 @@ async function run(session: Session, options: Options, topic: string, warn: (war
     if (dryRun) return show(preview, () => undefined)
     // Unlike other commands, this one does not assume "yes" if there is no terminal to ask on.
     if (terminal.streams.stdin.isTTY !== true)
-      throw usageError('nothing was erased', 'Pass --yes to erase, or --dry-run for the preview alone.')
+      throw usageError(
+        'nothing was erased, because there is no terminal to confirm on',
+        'Pass --yes to erase, or --dry-run to only preview.',
+      )
     await confirm(`Erase ${counted(preview.records, 'record')} of ${topic}? This cannot be undone.`)
   }
   const { warnings, ...begun } = await api.call('POST /topics/:topic/erasures', request)
   terminal.progress(null)
   if (yes) warn(warnings)
-  if (wait && !json) terminal.line(`The erasure ${begun.id} has begun. It goes on if this command ends.`)
+  if (wait && !json) terminal.line(`The erasure ${begun.id} has started. It continues even if this command exits.`)
   await report(session, topic, begun, wait)
 }
 
@@ -100,7 +103,8 @@ function printPreview(terminal: Terminal, topic: string, preview: ErasurePreview
       partitions.map(one => [String(one.partition), one.records, one.firstOffset, one.lastOffset]),
     )
   printSideEffects(terminal, preview)
-  if (quarantined > 0) terminal.line(`It deletes ${counted(quarantined, 'damaged object')} in quarantine/, whatever they contain.`)
+  if (quarantined > 0)
+    terminal.line(`The erasure also deletes ${counted(quarantined, 'damaged object')} in quarantine/, regardless of content.`)
   printNotReached(terminal, preview)
 }
 
@@ -111,9 +115,9 @@ function printSideEffects(terminal: Terminal, { sideEffects = [] }: Partial<Pick
 
 function printMirrors(terminal: Terminal, { mirrors = [] }: Partial<Pick<Erasure, 'mirrors'>>): void {
   if (mirrors.length > 0)
-    terminal.line(`Mirrors that have repeated it: ${mirrors.filter(({ isErased }) => isErased).length} of ${mirrors.length}`)
+    terminal.line(`Mirrors that have applied the erasure: ${mirrors.filter(({ isErased }) => isErased).length} of ${mirrors.length}`)
   for (const { clusterId, link, isErased } of mirrors)
-    terminal.line(`- the link ${link} of the cluster ${clusterId}: ${isErased ? 'has its receipt' : 'not yet'}`)
+    terminal.line(`- the link ${link} of the cluster ${clusterId}: ${isErased ? 'erased' : 'not yet erased'}`)
 }
 
 function printDerived(terminal: Terminal, { derived = [] }: Partial<Pick<Erasure, 'derived'>>): void {
@@ -128,8 +132,8 @@ function printNotReached(terminal: Terminal, { notReached = [] }: Partial<Pick<E
 
 function lastByteText({ lastByte }: Partial<Pick<Erasure, 'lastByte'>>): string {
   const { state = 'unknown', at = null } = lastByte ?? {}
-  if (at !== null) return state === 'gone' ? timeText(at)! : `not before ${timeText(at)}, when the bucket lets deleted objects expire`
-  return state === 'kept' ? 'never: the bucket keeps versions for good' : 'not known: the bucket may keep deleted objects'
+  if (at !== null) return state === 'gone' ? timeText(at)! : `not before ${timeText(at)}, when deleted objects expire from the bucket`
+  return state === 'kept' ? 'never: the bucket keeps object versions indefinitely' : 'unknown: the bucket may keep deleted objects'
 }
 
 async function listErasures({ api, terminal, show }: Session, topic: string): Promise<void> {
@@ -182,9 +186,9 @@ async function receiptOf({ api, terminal }: Session, topic: string, known: Erasu
 function selectionOf({ condition, queryWarnings }: Erasure): string {
   if (condition === 'where') return `a condition, with ${counted(queryWarnings, 'warning')}`
   if (condition === 'source') return 'an erasure in a topic that it was derived from'
-  return condition === 'key' ? 'key' : 'the erasures that its backup lacked'
+  return condition === 'key' ? 'key' : 'erasures made after the backup that it was restored from'
 }
 
 function progressOf({ step, waitsFor }: Erasure): string {
-  return waitsFor === null ? stepTexts[step] : `${stepTexts[step]} (held up: ${waitsFor})`
+  return waitsFor === null ? stepTexts[step] : `${stepTexts[step]} (blocked: ${waitsFor})`
 }

@@ -9,8 +9,8 @@ export function usageError(message: string, hint?: string): ApiError {
 }
 
 const hints: Readonly<Record<string, string>> = {
-  UNKNOWN_TOPIC_OR_PARTITION: 'bayou topics list shows the topics, and bayou topics create makes one.',
-  GROUP_ID_NOT_FOUND: 'bayou groups list shows the groups.',
+  UNKNOWN_TOPIC_OR_PARTITION: 'Run bayou topics list to see the topics, or bayou topics create to create one.',
+  GROUP_ID_NOT_FOUND: 'Run bayou groups list to see the groups.',
 }
 
 /** Returns the exit code of `work`. An ApiError is printed; other errors are bugs, and are thrown. */

@@ -5,6 +5,7 @@ import type { Output } from '../http/api/contract/routes.ts'
 import { partialCommits } from '../lag/partial-commits.ts'
 import { position, wholeNumber } from './arguments.ts'
 import type { Position } from './arguments.ts'
+import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'
 import { onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
@@ -22,28 +23,39 @@ interface ResetOptions {
 const RESET = 'POST /groups/:group/reset'
 
 export function groups(command: Command, cli: Cli): void {
-  const sub = (usage: string, summary: string): Command => command.command(usage).description(summary)
+  const sub = subcommandsOf(command, { group: 'group id' })
   onBroker(
-    sub('list', 'list the groups of all kinds with their lag').alias('ls').option('-t, --topic <topic>', 'only the groups of this topic'),
+    sub('list', 'list groups of all types and their lag')
+      .alias('ls')
+      .option('-t, --topic <name>', 'list only groups that consume this topic'),
     cli,
     list,
   )
-  onBroker(sub('describe <group>', 'show the members, and the lag of each partition'), cli, describe)
+  onBroker(sub('describe <group>', "show a group's members, and its offset and lag for each partition"), cli, describe)
   onBroker(
-    sub('reset <group>', 'set the offsets of a group without members')
-      .requiredOption('--to <position>', 'earliest, latest, an offset, a shift (-100, +5), an age (15m) or a time', position)
-      .option('-t, --topic <topic>', 'Default: all in which the group has offsets')
-      .option('-p, --partition <numbers>', 'of that topic, with commas. Default: all', (text, earlier: number[] | undefined) => [
-        ...(earlier ?? []),
-        ...text.split(',').map(wholeNumber),
-      ])
-      .option('--preview', 'show the new offsets, and change nothing')
-      .option('--dry-run', 'the same')
+    sub('reset <group>', 'reset the offsets of a group that has no active members')
+      .requiredOption(
+        '--to <position>',
+        'new position: earliest, latest, an offset, a shift from the committed offset (-100, +5), a duration ago (15m) or a timestamp (required)',
+        position,
+      )
+      .option('-t, --topic <name>', 'reset only this topic (default: all topics for which the group has committed offsets)')
+      .option(
+        '-p, --partition <numbers>',
+        'comma-separated partitions of --topic to reset (default: all)',
+        (text, earlier: number[] | undefined) => [...(earlier ?? []), ...text.split(',').map(wholeNumber)],
+      )
+      .option('--preview', 'show the new offsets without applying them')
+      .option('--dry-run', 'alias for --preview')
       .option(...yesOption),
     cli,
     reset,
   )
-  onBroker(sub('delete <group...>', 'delete groups without members, and their offsets').option(...yesOption), cli, remove)
+  onBroker(
+    sub('delete <group...>', 'delete groups that have no active members, and their committed offsets').option(...yesOption),
+    cli,
+    remove,
+  )
 }
 
 async function list({ api, terminal, show }: Session, { topic }: { topic?: string }): Promise<void> {
@@ -78,7 +90,7 @@ async function describe({ api, terminal, show }: Session, _: object, group: stri
       Members: members.length,
       Lag: lag,
       Behind: secondsText(lagSeconds),
-      ...(causes === undefined && { Cause: 'unknown: it needs the HTTP port (--url), and an answer from each broker' }),
+      ...(causes === undefined && { Cause: 'unknown: diagnosing lag requires the HTTP port (--url) and a response from every broker' }),
     })
     const skips = (detail.uncommitted ?? []).map(one => partialCommits(one.topic, one.partitions))
     for (const { message, advice } of [...(causes ?? []), ...skips]) for (const text of ['', message, advice]) terminal.line(text)
@@ -115,7 +127,12 @@ async function reset({ api, terminal, json, show, confirm }: Session, options: R
     )
   const preview = await api.call(RESET, { ...input, preview: true }).catch((error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'GROUP_ID_NOT_FOUND') throw error
-    throw new ApiError(error.status, error.code, error.message, 'Pass --topic to create it. bayou groups list shows the groups.')
+    throw new ApiError(
+      error.status,
+      error.code,
+      error.message,
+      'Pass --topic to create the group, or run bayou groups list to see the groups.',
+    )
   })
   if (options.preview === true || options.dryRun === true) {
     return show(preview, () => {
@@ -136,7 +153,7 @@ async function reset({ api, terminal, json, show, confirm }: Session, options: R
 
 async function remove({ api, terminal, json, show, confirm }: Session, _: object, given: string[]): Promise<void> {
   const ids = [...new Set(given)]
-  await confirm(`Delete ${ids.join(', ')} with all offsets?`)
+  await confirm(`Delete ${ids.join(', ')} and all committed offsets?`)
   for (const group of ids) {
     await api.call('DELETE /groups/:group', { group })
     if (!json) terminal.line(`Deleted the group ${group}.`)

@@ -28,13 +28,14 @@ export class JsonCheck {
       if (fault === null || this.#faulty++ > 0) continue
       await sent()
       this.#hasColumns = await this.#askForColumns()
-      if (this.#hasColumns) this.#warn(`line ${line} is ${fault}: it is sent as it is, and queries find it only in \`value\``)
+      if (this.#hasColumns)
+        this.#warn(`line ${line} is ${fault}: it is sent unchanged, and queries can read it only from the \`value\` column`)
     }
   }
 
   finish(): void {
     if (this.#hasColumns === true && this.#faulty > 1)
-      this.#warn(`${this.#faulty} of ${this.#lines} lines get no columns in ${this.#topic}`)
+      this.#warn(`${this.#faulty} of ${this.#lines} lines will have empty typed columns in ${this.#topic}`)
   }
 
   async #askForColumns(): Promise<boolean> {
@@ -55,8 +56,8 @@ function faultOf(value: Buffer): string | null {
   if (value.length === 0) return null
   try {
     const isArray = Array.isArray(parseMessage(value.toString()))
-    return isArray ? "a JSON array, which is one record (jq -c '.[]' makes a line of each element)" : null
+    return isArray ? "a JSON array, which becomes a single record (use jq -c '.[]' to put each element on its own line)" : null
   } catch {
-    return 'not JSON (a record is one line; for CSV use --csv)'
+    return 'not JSON (each record must be on one line; for CSV use --csv)'
   }
 }

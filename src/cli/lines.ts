@@ -34,7 +34,12 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BY
     if (start < chunk.length) begun.push(chunk.subarray(start))
     begunBytes += chunk.length - start
     if (begunBytes > bytesMax)
-      throw new ApiError(413, 'MESSAGE_TOO_LARGE', `line ${count + 1} has more than ${bytesMax} bytes`, 'Each record must be one line.')
+      throw new ApiError(
+        413,
+        'MESSAGE_TOO_LARGE',
+        `line ${count + 1} exceeds the maximum of ${bytesMax} bytes`,
+        'Put each record on its own line.',
+      )
   }
   const last = complete(Buffer.alloc(0))
   if (last.length > 0) yield [last]
@@ -46,7 +51,7 @@ export async function wholeOf(chunks: AsyncIterable<Buffer>, bytesMax: number): 
   let bytes = 0
   for await (const chunk of withoutUtf16(chunks)) {
     if ((bytes += chunk.length) > bytesMax)
-      throw new ApiError(413, 'MESSAGE_TOO_LARGE', `the input has more than ${bytesMax} bytes`, 'Split it.')
+      throw new ApiError(413, 'MESSAGE_TOO_LARGE', `the input exceeds the maximum of ${bytesMax} bytes`, 'Split it into smaller files.')
     all.push(chunk)
   }
   const whole = Buffer.concat(all)
@@ -76,6 +81,11 @@ function decoded(decoder: TextDecoder, chunk?: Buffer): Buffer {
   try {
     return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }))
   } catch {
-    throw new ApiError(400, 'INVALID_RECORD', 'the input begins as UTF-16, but does not continue so', 'Save it as UTF-8.')
+    throw new ApiError(
+      400,
+      'INVALID_RECORD',
+      'the input starts with a UTF-16 byte order mark, but is not valid UTF-16',
+      'Save it as UTF-8.',
+    )
   }
 }

@@ -8,6 +8,7 @@ import { printAcls } from './acls.ts'
 import { wholeNumber } from './arguments.ts'
 import { exitCodes } from './exit-codes.ts'
 import { usageError } from './failure.ts'
+import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'
 import { onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
@@ -25,28 +26,52 @@ interface Settings {
 }
 
 export function link(command: Command, cli: Cli): void {
-  const sub = (usage: string, summary: string): Command => command.command(usage).description(summary)
-  onBroker(sub('list', 'list the links').alias('ls'), cli, list)
-  onBroker(withSettings(sub('check', 'read a source, and say what a link would copy, and what not')), cli, check)
-  onBroker(withSettings(sub('create <link>', 'mirror topics of another cluster, with their offsets and groups')), cli, create)
-  onBroker(sub('status <link>', 'show the lag of each mirror, the groups, and who still writes to the source'), cli, status)
-  onBroker(withSettings(sub('alter <link>', 'change a link').option('--forward', 'pass producers on to the source')), cli, alter)
-  onBroker(sub('pause <link>', 'stop copying; producers are still passed on'), cli, (session, _, name) => setPaused(session, name, true))
-  onBroker(sub('resume <link>', 'go on copying'), cli, (session, _, name) => setPaused(session, name, false))
-  const copying = sub('copy-acls <link>', "create the source's ACLs for the topics and groups of a link here")
-  onBroker(copying.option('--preview', 'show them, and change nothing').option(...yesOption), cli, copyAcls)
-  const restarting = sub('restart <link> <topic...>', 'let mirrors that have stopped try again')
-    .option('--skip-lost', 'go on without the records that the source has deleted, or that cannot be copied')
+  const sub = subcommandsOf(command, { link: 'link name', topic: 'mirror topic name' })
+  onBroker(sub('list', 'list the cluster links').alias('ls'), cli, list)
+  onBroker(withSettings(sub('check', 'inspect a source cluster, and report what a link would and would not copy')), cli, check)
+  onBroker(
+    withSettings(
+      sub('create <link>', 'create a link that mirrors topics from another cluster, including their offsets and consumer groups'),
+    ),
+    cli,
+    create,
+  )
+  onBroker(
+    sub('status <link>', 'show the lag of each mirror topic, the copied groups, and any direct writes to the source cluster'),
+    cli,
+    status,
+  )
+  onBroker(
+    withSettings(
+      sub('alter <link>', "change a link's settings").option(
+        '--forward',
+        'forward produce requests for mirror topics to the source cluster',
+      ),
+    ),
+    cli,
+    alter,
+  )
+  onBroker(sub('pause <link>', 'pause mirroring; produce requests are still forwarded to the source cluster'), cli, (session, _, name) =>
+    setPaused(session, name, true),
+  )
+  onBroker(sub('resume <link>', 'resume mirroring'), cli, (session, _, name) => setPaused(session, name, false))
+  const copying = sub('copy-acls <link>', "copy the source cluster's ACLs for a link's topics and groups to this cluster")
+  onBroker(copying.option('--preview', 'show the ACLs without creating them').option(...yesOption), cli, copyAcls)
+  const restarting = sub('restart <link> <topic...>', 'restart stopped mirror topics')
+    .option('--skip-lost', 'skip records that were deleted from the source cluster or cannot be copied')
     .option(...yesOption)
   onBroker(restarting, cli, (session, options, name) => restart(session, options, name, restarting.processedArgs[1] as string[]))
-  const promoting = sub('promote <link> [topic...]', 'make ordinary topics of mirrors')
-    .option('--all', 'all mirrors of the link')
-    .option('--force', 'also if the source is gone, ahead, or has other producers, or if that parts an application')
+  const promoting = sub('promote <link> [topic...]', 'convert mirror topics into regular topics')
+    .option('--all', "promote all of the link's mirror topics")
+    .option(
+      '--force',
+      "promote even if the source cluster is unreachable, is ahead of the mirror or still has other producers, or if this splits an application's topics between the clusters",
+    )
     .option(...yesOption)
   onBroker(promoting, cli, (session, options, name) => promote(session, options, name, promoting.processedArgs[1] as string[]))
   onBroker(
-    sub('delete <link>', 'delete a link; its topics stay')
-      .option('--force', 'promote its mirrors by force first')
+    sub('delete <link>', 'delete a link, but keep its topics')
+      .option('--force', "force-promote the link's mirror topics first")
       .option(...yesOption),
     cli,
     remove,
@@ -55,14 +80,25 @@ export function link(command: Command, cli: Cli): void {
 
 function withSettings(command: Command): Command {
   return command
-    .option('--bootstrap <host:port>', 'brokers of the source, with commas')
-    .option('--command-config <name>', 'a client.properties for TLS and SASL, which each broker has in link.config.dir', fileName)
-    .option('--schema-registry <url>', "the source's registry, which is copied; '' for none. Default: schema.registry.url in that file")
-    .option('--topics <patterns>', 'regular expressions, with commas; ! before one excludes')
-    .option('--groups <patterns>', "the same for groups whose offsets are copied; '' for none. Default: .*")
-    .option('--applications <groups>', 'adds these groups, with commas, and all their topics, also those of Streams and Connect', namesIn)
-    .option('--max-bytes-per-second <number>', 'the most that all brokers together fetch; 0 for no limit', wholeNumber)
-    .option('--no-forward', 'refuse producers, and never write to the source')
+    .option('--bootstrap <host:port>', 'comma-separated bootstrap servers of the source cluster')
+    .option(
+      '--command-config <filename>',
+      "client.properties file with the TLS and SASL settings for the source cluster; it must be in every broker's link.config.dir",
+      fileName,
+    )
+    .option(
+      '--schema-registry <url>',
+      "source schema registry to copy, or '' for none (default: schema.registry.url in the --command-config file)",
+    )
+    .option('--topics <patterns>', 'topics to mirror, as comma-separated regular expressions; prefix one with ! to exclude its matches')
+    .option('--groups <patterns>', "consumer groups whose offsets are copied, in the same format as --topics, or '' for none (default: .*)")
+    .option(
+      '--applications <groups>',
+      'comma-separated consumer groups to add to the link with all their topics, including Kafka Streams and Connect internal topics',
+      namesIn,
+    )
+    .option('--max-bytes-per-second <bytes>', 'maximum total fetch rate across all brokers; 0 means no limit', wholeNumber)
+    .option('--no-forward', 'reject produce requests for mirror topics, and never write to the source cluster')
 }
 
 function namesIn(text: string, earlier: readonly string[] = []): string[] {
@@ -72,7 +108,9 @@ function namesIn(text: string, earlier: readonly string[] = []): string[] {
 function fileName(text: string): string {
   const name = text.replace(/^\.[\\/]/, '')
   if (/[\\/]/.test(name))
-    throw new InvalidArgumentError('The brokers read this file: put it into their link.config.dir, and name it without a folder.')
+    throw new InvalidArgumentError(
+      'Expected a file name without a directory. The brokers read this file, so put it in their link.config.dir.',
+    )
   return name
 }
 
@@ -93,7 +131,7 @@ async function list({ api, terminal, show }: Session): Promise<void> {
 function newLinkOf({ terminal }: Session, settings: Settings): Input<'POST /link-checks'> {
   const { bootstrap, topics, applications, commandConfig, schemaRegistry, groups, maxBytesPerSecond, forward } = settings
   if (bootstrap === undefined || (topics ?? applications) === undefined)
-    throw usageError('a link needs --bootstrap and --topics or --applications', "All topics are --topics '.*'.")
+    throw usageError('a link requires --bootstrap, and either --topics or --applications', "To mirror all topics, pass --topics '.*'.")
   terminal.progress(() => `Connecting to ${bootstrap}`)
   return {
     bootstrap,
@@ -129,13 +167,15 @@ async function check(session: Session, settings: Settings): Promise<number> {
       Groups: groups,
       Schemas:
         schemaRegistry === null
-          ? 'not copied; --schema-registry names the registry'
+          ? 'not copied; pass --schema-registry to copy them'
           : `${subjects === null ? 'unknown' : counted(subjects, 'subject')} at ${schemaRegistry}`,
-      Size: bytes === null ? "unknown without DESCRIBE on the source's cluster" : bytesText(bytes),
+      Size: bytes === null ? 'unknown; requires DESCRIBE permission on the source cluster' : bytesText(bytes),
       Copy: copySeconds === null ? null : `about ${secondsText(copySeconds)}, if a broker copies 50 MB/s`,
       Storage:
-        store === undefined ? null : `about $${store.monthlyDollars.toFixed(2)} a month on ${store.store}, and the requests of bayou cost`,
-      'Not copied': 'users, quotas, transactional ids, delivery counts of share groups; ACLs only by bayou link copy-acls',
+        store === undefined
+          ? null
+          : `about $${store.monthlyDollars.toFixed(2)} a month on ${store.store}, plus request charges (see bayou cost)`,
+      'Not copied': 'users, quotas, transactional ids, share group delivery counts, ACLs (use bayou link copy-acls)',
     })
     terminal.section(
       ['TOPIC', 'PARTITIONS', 'OFFSETS', 'SIZE'],
@@ -163,7 +203,7 @@ async function copyAcls(
   terminal.progress(null)
   if (!json) printAcls(terminal, acls)
   if (!preview && acls.length > 0)
-    await confirm(`Create ${counted(acls.length, 'ACL')}? Those with * or a prefix apply to other topics here, too.`)
+    await confirm(`Create ${counted(acls.length, 'ACL')}? Wildcard and prefixed ACLs also apply to other topics in this cluster.`)
   // Denials come first, so that a failure in between allows nothing that the source forbids.
   const left = preview ? [] : acls.toSorted((a, b) => Number(b.permission === 'DENY') - Number(a.permission === 'DENY'))
   while (left.length > 0) await api.call('POST /acls', { acls: left.splice(0, 1000) })
@@ -175,7 +215,8 @@ async function alter(session: Session, settings: Settings, name: string): Promis
   const commandConfig = settings.commandConfig === '' ? null : settings.commandConfig
   const maxBytesPerSecond = settings.maxBytesPerSecond === 0 ? null : settings.maxBytesPerSecond
   const input = { bootstrap, topics, applications, commandConfig, schemaRegistry, groups, maxBytesPerSecond, forward }
-  if (Object.values(input).every(value => value === undefined)) throw usageError('name a setting to change, such as --topics')
+  if (Object.values(input).every(value => value === undefined))
+    throw usageError('nothing to change; pass at least one option, such as --topics')
   print(session, await session.api.call('PATCH /links/:link', { link: name, ...input }))
 }
 
@@ -196,7 +237,7 @@ async function restart(
   name: string,
   topics: string[],
 ): Promise<void> {
-  if (skipLost === true) await confirm(`Let ${topics.join(', ')} go on without the records that are deleted or cannot be copied?`)
+  if (skipLost === true) await confirm(`Restart ${topics.join(', ')} and skip the records that were deleted or cannot be copied?`)
   await api.call('POST /links/:link/restart', { link: name, topics, skipLost })
   show({ restarted: topics }, () => terminal.line(`Restarted ${topics.join(', ')}.`))
 }
@@ -208,14 +249,16 @@ async function promote(
   named: string[],
 ): Promise<void> {
   const { api, terminal, show, confirm } = session
-  if (all === named.length > 0) throw usageError('name the topics to promote, or pass --all')
+  if (all === named.length > 0) throw usageError('pass either the topics to promote or --all')
   const mirrors = (await api.call('GET /links/:link', { link: name })).mirrors.filter(
     mirror => mirror.state !== 'promoted' && mirror.state !== 'skipped' && (all || named.includes(mirror.name)),
   )
   const topics = all ? mirrors.map(mirror => mirror.name) : named
   for (const { name: topic, groupsAtSource } of mirrors)
     for (const group of groupsAtSource)
-      terminal.warn(`${topic}: ${group} has members at the source, which get no new records after the promotion`)
+      terminal.warn(
+        `${topic}: the group ${group} still has members on the source cluster; they will receive no new records after the promotion`,
+      )
   if (topics.length > 0)
     await confirm(`Promote ${all ? counted(topics.length, 'topic') : topics.join(', ')}? Clients cannot go back to the source afterwards.`)
   const result = topics.length === 0 ? { topics: [] } : await api.call('POST /links/:link/promote', { link: name, topics, force })
@@ -226,9 +269,9 @@ async function promote(
 }
 
 function promotedText({ name, missing, isSourceKnown, mayCutTransactions }: Output<'POST /links/:link/promote'>['topics'][number]): string {
-  const lacks = missing > 0 ? ` It lacks ${counted(missing, 'offset')} of the source.` : ''
-  const unknown = isSourceKnown ? '' : ' The source has not answered: records that it got since the last fetch are not here.'
-  return `Promoted ${name}.${lacks}${unknown}${mayCutTransactions ? ' Its last transactions may be here only in part.' : ''}`
+  const lacks = missing > 0 ? ` It is missing ${counted(missing, 'offset')} from the source.` : ''
+  const unknown = isSourceKnown ? '' : ' The source did not respond, so any records written to it since the last fetch are missing.'
+  return `Promoted ${name}.${lacks}${unknown}${mayCutTransactions ? ' Its last transactions may be incomplete.' : ''}`
 }
 
 async function remove({ api, terminal, show, confirm }: Session, { force }: { force?: boolean }, name: string): Promise<void> {
@@ -236,7 +279,7 @@ async function remove({ api, terminal, show, confirm }: Session, { force }: { fo
   const { promoted } = await api.call('DELETE /links/:link', { link: name, force })
   show({ deleted: [name], promoted }, () => {
     for (const topic of promoted) terminal.line(promotedText(topic))
-    terminal.line(`Deleted the link ${name}. Its topics stay.`)
+    terminal.line(`Deleted the link ${name}. Its topics were kept.`)
   })
 }
 
@@ -270,7 +313,7 @@ function print({ terminal, show }: Session, found: LinkStatus): void {
       Topics: found.topics,
       Groups: found.groups || null,
       Schemas: schemasText(found),
-      Producers: found.forward ? 'passed on to the source' : 'refused',
+      Producers: found.forward ? 'forwarded to the source' : 'refused',
       Limit: found.maxBytesPerSecond === null ? null : `${bytesText(found.maxBytesPerSecond)}/s`,
     })
     terminal.section(
@@ -288,6 +331,6 @@ function print({ terminal, show }: Session, found: LinkStatus): void {
       terminal.warn(`${first![0]}${others.length > 0 ? ` and ${others.length} more` : ''}: ${problem}`)
     for (const warning of found.copiedSchemas?.warnings ?? []) terminal.warn(warning)
     if (found.mirrors.length === 0 && found.problem === null)
-      terminal.note('No topic of the source fits the patterns, or the user of the link lacks DESCRIBE on them.')
+      terminal.note("No source topic matches the patterns, or the link's user does not have DESCRIBE permission on the topics.")
   })
 }

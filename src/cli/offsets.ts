@@ -18,11 +18,15 @@ export interface OffsetsOptions extends CommonOptions {
 
 export function offsets(command: Command, cli: Cli): void {
   command
-    .argument('<topic>')
-    .option('--version <number>', 'the version of the table. Default: the newest one')
-    .addOption(new Option('--time <time>', 'the version that was the newest at this time: 2026-12-01T00:00:00Z').conflicts('version'))
-    .addOption(new Option('--csv', 'as kafka-consumer-groups.sh --reset-offsets --from-file reads it').conflicts('json'))
-    .option('--http <url>', 'the same as --url')
+    .argument('<topic>', 'topic name')
+    .option('--version <number>', 'table version (default: latest)')
+    .addOption(
+      new Option('--time <timestamp>', 'use the table version that was current at this time, such as 2026-12-01T00:00:00Z').conflicts(
+        'version',
+      ),
+    )
+    .addOption(new Option('--csv', 'print CSV for kafka-consumer-groups.sh --reset-offsets --from-file').conflicts('json'))
+    .option('--http <url>', 'alias for --url')
   addCommonOptions(command).action(async (topic: string, options: OffsetsOptions) => cli.exit(await printOffsets(topic, options, cli.host)))
 }
 
@@ -33,9 +37,13 @@ export function printOffsets(topic: string, options: OffsetsOptions, host: Sessi
   return inSession(host, { ...options, url }, async ({ api, show }) => {
     const response = await api.fetch(`/v1/topics/${encodeURIComponent(topic)}/versions${query}`)
     const answer = (await response.json().catch(() => null)) as (Partial<VersionOffsets> & { readonly error?: string }) | null
-    const { endOffsets, timestampMs = 0, error = 'no broker answers there: name its HTTP port with --url or BAYOU_URL' } = answer ?? {}
+    const {
+      endOffsets,
+      timestampMs = 0,
+      error = "the response is not from a Bayou broker; set --url or BAYOU_URL to a broker's HTTP address",
+    } = answer ?? {}
     if (endOffsets === undefined) throw new ApiError(response.status, `HTTP_${response.status}`, error)
-    const title = `Version ${answer?.version} of ${topic} (${new Date(timestampMs).toISOString()}) has the records below these offsets:\n`
+    const title = `Version ${answer?.version} of ${topic} (${new Date(timestampMs).toISOString()}) has these end offsets (exclusive):\n`
     const lines = endOffsets.map((offset, partition) =>
       csv === true ? `${topic},${partition},${offset}\n` : `partition ${partition}: ${offset}\n`,
     )

@@ -44,28 +44,43 @@ const HEADER_OVERHEAD = 20
 
 export function produce(command: Command, cli: Cli): void {
   command
-    .argument('<topic>')
-    .option('-k, --key <key>', 'the key of all records')
-    .option('-K, --key-separator <text>', String.raw`each line has a key before this text; \t is a tab`)
-    .option('-H, --header <name=value>', 'a header of all records; may be repeated', pairs)
-    .option('-p, --partition <number>', 'Default: by the key; lines without one stay in one partition, in order', wholeNumber)
-    .option('--encode', 'encode JSON with the schemas of the topic: Avro, Protobuf or JSON Schema')
-    .option('--no-encode', 'send the input as it is, without a warning if the topic has a schema')
-    .addOption(new Option('--message <name>', 'encode values as this Protobuf message. Default: the first').implies({ encode: true }))
-    .addOption(new Option('--records', 'each line is a whole record, as consume --json writes it').conflicts(['csv', 'keySeparator']))
+    .argument('<topic>', 'topic to write to')
+    .option('-k, --key <key>', 'key for every record that has no key of its own')
+    .option('-K, --key-separator <string>', String.raw`split each line into a key and a value at this separator; use \t for a tab`)
+    .option('-H, --header <name=value>', 'header to add to every record (repeatable)', pairs)
+    .option(
+      '-p, --partition <number>',
+      'partition to write to (default: chosen by key; records without a key all go to one partition, in order)',
+      wholeNumber,
+    )
+    .option('--encode', "serialize JSON input with the topic's schemas (Avro, Protobuf or JSON Schema)")
+    .option('--no-encode', 'send the input unchanged, and do not warn if the topic has a schema')
     .addOption(
-      new Option('--keep-partitions', 'with --records: use the partition that a line names')
+      new Option('--message <name>', 'Protobuf message type to encode values as (default: the first in the schema)').implies({
+        encode: true,
+      }),
+    )
+    .addOption(
+      new Option('--records', 'read each line as a complete record, in the format of bayou consume --json').conflicts([
+        'csv',
+        'keySeparator',
+      ]),
+    )
+    .addOption(
+      new Option('--keep-partitions', 'write each record to the partition given in its line; implies --records')
         .implies({ records: true })
         .conflicts('partition'),
     )
-    .addOption(new Option('--csv', 'the input is CSV with a header; each row becomes a JSON object').conflicts('keySeparator'))
-    .addOption(ofCsv('--delimiter <text>', 'between the cells. Default: comma, semicolon, tab or bar, as the input shows'))
+    .addOption(new Option('--csv', 'read CSV with a header row, and send each row as a JSON object').conflicts('keySeparator'))
+    .addOption(ofCsv('--delimiter <string>', 'field delimiter (default: detect comma, semicolon, tab or pipe)'))
     .addOption(
-      ofCsv('--columns <names>', 'with commas, if the input has no header').argParser(text => text.split(',').map(name => name.trim())),
+      ofCsv('--columns <names>', 'comma-separated column names, for input without a header row').argParser(text =>
+        text.split(',').map(name => name.trim()),
+      ),
     )
-    .addOption(ofCsv('--decimal <mark>', 'the decimal mark, if the numbers leave a doubt').choices(['.', ',']))
-    .addOption(ofCsv('--text <column>', 'this column is text even if it looks like numbers; may be repeated').argParser(collected))
-    .addOption(ofCsv('--key-column <column>', 'this column is also the key'))
+    .addOption(ofCsv('--decimal <char>', 'decimal separator ("." or ","), for ambiguous numbers').choices(['.', ',']))
+    .addOption(ofCsv('--text <column>', 'send this column as text even if it looks numeric (repeatable)').argParser(collected))
+    .addOption(ofCsv('--key-column <column>', 'also use this column as the record key'))
   onBroker(command, cli, run)
 }
 
@@ -79,8 +94,8 @@ function collected(value: string, before: readonly string[] | undefined): string
 
 async function run({ api, terminal, show }: Session, options: Options, topic: string): Promise<void> {
   const { stdin } = terminal.streams
-  if (options.keySeparator === '') throw usageError('--key-separator is empty')
-  if (options.delimiter === '') throw usageError('--delimiter is empty')
+  if (options.keySeparator === '') throw usageError('--key-separator must not be empty')
+  if (options.delimiter === '') throw usageError('--delimiter must not be empty')
   // Finds a wrong address before the first line comes. The broker may create the topic with that line.
   const detail = await api.call('GET /topics/:topic', { topic }).catch((error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
@@ -98,7 +113,7 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
   if (stdin.isTTY === true) {
     // Someone who types is warned before the first line.
     if (options.records !== true) schemaCheck?.add([{ key: options.key ?? null, value: Buffer.from('{}') }], sender.headers)
-    terminal.note('Each line is a record. Ctrl-D ends.')
+    terminal.note('Type one record per line. Press Ctrl-D to finish.')
   }
   const check = new JsonCheck(api, topic, warn)
   const sendsLines = ![options.csv, options.records, options.encode].includes(true)
@@ -109,7 +124,7 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
       if (sendsLines) await check.add(entries, () => sender.drained())
     }
   } catch (error) {
-    throw error instanceof ApiError ? error : new ApiError(500, 'INPUT_FAILED', `the input cannot be read: ${(error as Error).message}`)
+    throw error instanceof ApiError ? error : new ApiError(500, 'INPUT_FAILED', `cannot read the input: ${(error as Error).message}`)
   } finally {
     // If the sender has failed, its error replaces the one above, because that failure is what closed the input.
     await sender.finish()
@@ -140,7 +155,8 @@ async function* entriesOf(
   const separator = keySeparator === undefined ? null : Buffer.from(keySeparator.replaceAll(String.raw`\t`, '\t'))
   let line = 0
   const entryOf = (text: Buffer): Entry & { value: Buffer } => {
-    if (line === 0 && looksLikeRecord(text)) warn('line 1 looks like a whole record, but is sent as a value; --records reads such lines')
+    if (line === 0 && looksLikeRecord(text))
+      warn('line 1 looks like bayou consume --json output, but is sent as a value; use --records to send such lines as complete records')
     const at = separator === null ? -1 : text.indexOf(separator)
     const [key, value] = at === -1 ? [null, text] : [text.subarray(0, at), text.subarray(at + separator!.length)]
     return { key, value, bytes: text.length, line: ++line }

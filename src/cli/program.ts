@@ -3,6 +3,7 @@ import { Command, CommanderError } from 'commander'
 import { packageVersion } from '../config/package-version.ts'
 import { withOwnImportsResolved } from '../runtime/own-imports.ts'
 import { exitCodes } from './exit-codes.ts'
+import { completeHelp, helpFormat } from './help.ts'
 import type { Cli, CliHost } from './host.ts'
 
 interface Entry {
@@ -14,40 +15,40 @@ interface Entry {
 }
 
 const commands: Readonly<Record<string, Entry>> = {
-  serve: { summary: 'run a broker until SIGTERM or SIGINT', load: async () => (await import('./broker-commands.ts')).serve },
+  serve: { summary: 'run a broker until it receives SIGTERM or SIGINT', load: async () => (await import('./broker-commands.ts')).serve },
   topics: {
     summary: 'list, create, describe, alter and delete topics',
     implied: 'list',
     load: async () => (await import('./topics.ts')).topics,
   },
-  produce: { summary: 'send each line of the standard input as a record', load: async () => (await import('./produce.ts')).produce },
-  consume: { summary: 'print the records of a topic, one in each line', load: async () => (await import('./consume.ts')).consume },
+  produce: { summary: 'send each line of standard input to a topic as a record', load: async () => (await import('./produce.ts')).produce },
+  consume: { summary: "print a topic's records, one per line", load: async () => (await import('./consume.ts')).consume },
   groups: {
-    summary: 'show groups with their lag, and reset their offsets',
+    summary: 'show consumer groups and their lag, and reset offsets',
     implied: 'list',
     load: async () => (await import('./groups.ts')).groups,
   },
   transactions: {
-    summary: 'show open transactions, and abort one',
+    summary: 'list and abort open transactions',
     implied: 'list',
     load: async () => (await import('./transactions.ts')).transactions,
   },
-  sql: { summary: 'query topics by their names with SQL', load: async () => (await import('./sql/sql.ts')).sql },
+  sql: { summary: 'query topics with SQL', load: async () => (await import('./sql/sql.ts')).sql },
   derive: {
-    summary: 'make topics of the rows of a query, and follow them',
+    summary: 'manage derived topics (continuous SQL queries)',
     implied: 'list',
     load: async () => (await import('./derive.ts')).derive,
   },
-  apply: { summary: 'apply a file of topics, schemas, quotas and ACLs', load: async () => (await import('./apply.ts')).apply },
-  erase: { summary: 'remove records from a topic and from all objects of the store', load: async () => (await import('./erase.ts')).erase },
-  table: { summary: 'show the Delta table of a topic', load: async () => (await import('./table.ts')).table },
-  attach: { summary: 'make a topic of a Delta table that another program writes', load: async () => (await import('./attach.ts')).attach },
+  apply: { summary: 'apply a file that declares topics, schemas, quotas and ACLs', load: async () => (await import('./apply.ts')).apply },
+  erase: { summary: 'permanently erase records from a topic and the object store', load: async () => (await import('./erase.ts')).erase },
+  table: { summary: "inspect a topic's Delta table", load: async () => (await import('./table.ts')).table },
+  attach: { summary: 'expose a Delta table written by another program as a topic', load: async () => (await import('./attach.ts')).attach },
   link: {
-    summary: 'mirror topics of another cluster, and promote them',
+    summary: 'mirror topics from another Kafka cluster, and promote them',
     implied: 'list',
     load: async () => (await import('./link.ts')).link,
   },
-  offsets: { summary: 'print where a topic ends at a version of its table', load: async () => (await import('./offsets.ts')).offsets },
+  offsets: { summary: "print a table version's end offsets", load: async () => (await import('./offsets.ts')).offsets },
   schemas: {
     summary: 'list, show, compare, register and import schemas',
     implied: 'list',
@@ -58,33 +59,40 @@ const commands: Readonly<Record<string, Entry>> = {
     implied: 'describe',
     load: async () => (await import('./cluster.ts')).cluster,
   },
-  doctor: { summary: 'check store, addresses, security, tables and clients', load: async () => (await import('./doctor.ts')).doctor },
+  doctor: {
+    summary: 'diagnose the store, addresses, security, tables and clients',
+    load: async () => (await import('./doctor.ts')).doctor,
+  },
   backup: { summary: 'create, list, verify, expire and restore backups', load: async () => (await import('./backup.ts')).backup },
-  cost: { summary: 'print what the object store costs in a month, or size a cluster', load: async () => (await import('./cost.ts')).cost },
+  cost: { summary: 'estimate the monthly object store cost, or size a cluster', load: async () => (await import('./cost.ts')).cost },
   users: { summary: 'manage users and their passwords', implied: 'list', load: async () => (await import('./users.ts')).users },
-  acls: { summary: 'manage what users may do', implied: 'list', load: async () => (await import('./acls.ts')).acls },
+  acls: { summary: 'manage access control lists (ACLs)', implied: 'list', load: async () => (await import('./acls.ts')).acls },
   config: {
-    summary: 'print every setting with its value, origin and help',
+    summary: "print each broker setting's value, origin and description",
     load: async () => (await import('./broker-commands.ts')).printConfig,
   },
   drain: {
-    summary: 'move the topics of a broker to the others before its stop',
+    summary: "move a broker's topics to other brokers before stopping it",
     load: async () => (await import('./broker-commands.ts')).drain,
   },
   completion: {
-    summary: 'print the completion script for bash, zsh or fish',
+    summary: 'print the shell completion script for bash, zsh or fish',
     load: async () => (await import('./completion.ts')).completion,
   },
 }
 
 const epilogue = `
-BAYOU_BROKER (host:port) and BAYOU_URL (http://host:port) name the broker.
+Example: bayou topics list --bootstrap-server localhost:9092
+
+Environment variables:
+  BAYOU_BROKER  Kafka address of the broker to connect to (host:port)
+  BAYOU_URL     HTTP address of the broker to connect to (http://host:port)
 
 Exit codes:
-  0  done, or stopped in an orderly way
-  1  could not start, or failed
-  2  wrong arguments or settings
-  3  another broker took over the node id`
+  0  success, or a clean shutdown
+  1  the command failed, or the broker could not start
+  2  invalid arguments or settings
+  3  another broker took over this broker's node id`
 
 /** Parses `args` (without node and script), runs the command, and returns the exit code. */
 export async function runCli(args: readonly string[], host: CliHost): Promise<number> {
@@ -110,11 +118,20 @@ export async function programFor(wanted: string | undefined, cli: Cli): Promise<
     // `bayou offsets` has its own --version.
     .enablePositionalOptions()
     .exitOverride()
-    .configureOutput({ writeOut: text => cli.host.out(text), writeErr: text => cli.host.error(text) })
+    .configureOutput({
+      writeOut: text => cli.host.out(text),
+      writeErr: text => cli.host.error(text),
+      getOutHelpWidth: () => (cli.host.streams ?? process).stdout.columns || 80,
+    })
+    .configureHelp(helpFormat)
+    .showHelpAfterError('Run bayou --help for usage.')
     .addHelpText('after', epilogue)
   for (const [name, entry] of Object.entries(commands)) {
     const command = program.command(name).description(entry.summary)
-    if (name === wanted) (await withOwnImportsResolved(() => entry.load()))(command, cli)
+    if (name !== wanted) continue
+    const declare = await withOwnImportsResolved(() => entry.load())
+    declare(command, cli)
+    completeHelp(command)
   }
   return program
 }

@@ -44,8 +44,8 @@ export async function* recordsOf(input: AsyncIterable<Buffer>, keepsPartitions: 
       const entry = isUtf8(bytes) ? entryOf(text, line, keepsPartitions) : 'it is not UTF-8'
       if (typeof entry === 'string') {
         yield entries
-        const hint = 'Only the lines before it were sent. --records reads what bayou consume --json writes.'
-        throw new ApiError(400, 'INVALID_RECORD', `line ${line} is no record: ${entry}`, hint)
+        const hint = 'Only the lines before it were sent. --records expects the output format of bayou consume --json.'
+        throw new ApiError(400, 'INVALID_RECORD', `line ${line} is not a valid record: ${entry}`, hint)
       }
       entries.push(entry)
     }

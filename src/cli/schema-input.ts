@@ -39,8 +39,8 @@ export class SchemaCheck {
       if (!isFound) continue
       this.#unwarned[side] = null
       this.#warn(
-        `the ${side}s of ${this.#topic} have ${schema.title}, but the input is sent as it is, which stops consumers that expect the schema. ` +
-          '--encode encodes JSON with it; --no-encode turns this warning off',
+        `the ${side}s of ${this.#topic} use ${schema.title}, but the input is sent unencoded, so consumers that expect the schema will fail to deserialize it. ` +
+          'Pass --encode to encode JSON with the schema, or --no-encode to suppress this warning',
       )
     }
   }
@@ -50,7 +50,12 @@ export class SchemaCheck {
 export function requiredSchemas(topic: string, { key, value, failure }: TopicSchemas, message: string | undefined): TopicSchemas {
   if (failure !== null) throw failure
   if (key === null && value === null)
-    throw new ApiError(404, 'NO_SUCH_SUBJECT', `no schema of ${topic} was found`, `Register one under the subject ${topic}-value.`)
+    throw new ApiError(
+      404,
+      'NO_SUCH_SUBJECT',
+      `no schema was found for the topic ${topic}`,
+      `Register one under the subject ${topic}-value.`,
+    )
   return { key, value: value && { ...value, encoding: { ...value.encoding, message: message ?? value.encoding.message } }, failure }
 }
 
@@ -76,7 +81,7 @@ async function* encodedSide(input: Entries, api: Api, side: Side, { title, encod
       }
       yield done
       if (error === null) continue
-      const message = `the ${side} of ${unit} ${entries[at]!.line} does not fit ${title}: ${error}`
+      const message = `the ${side} of ${unit} ${entries[at]!.line} does not match ${title}: ${error}`
       throw new ApiError(400, 'INVALID_RECORD', message, `Only the ${unit}s before it were sent.`)
     }
   }

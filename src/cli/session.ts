@@ -26,24 +26,24 @@ export interface Session {
 
 export type SessionHost = Pick<CliHost, 'out' | 'error'> & Partial<Pick<CliHost, 'environment' | 'streams'>>
 
-export const yesOption = ['-y, --yes', 'do not ask on a terminal'] as const
+export const yesOption = ['-y, --yes', 'skip the confirmation prompt'] as const
 
 export function addCommonOptions(command: Command): Command {
   return command
-    .option('--json', 'print JSON')
-    .optionsGroup('Connection (also as BAYOU_BROKER, BAYOU_URL, BAYOU_TLS_CA and so on):')
-    .option('--broker <host:port>', 'the Kafka port. Default: 127.0.0.1:9092')
-    .option('--bootstrap-server <host:port>', "the same, as Kafka's tools name it")
+    .option('--json', 'print the result as JSON')
+    .optionsGroup('Connection options (or set BAYOU_BROKER, BAYOU_URL, BAYOU_TLS_CA, etc.):')
+    .option('--broker <host:port>', 'Kafka address of any broker (default: 127.0.0.1:9092)')
+    .option('--bootstrap-server <host:port>', 'alias for --broker')
     .on('option:bootstrap-server', (address: string) => command.setOptionValueWithSource('broker', address, 'cli'))
-    .option('--url <url>', 'the HTTP port. Default: http://127.0.0.1:9644')
-    .option('--user <name>', 'for SASL and HTTP')
-    .option('--password <password>', 'without it, a terminal asks')
-    .option('--mechanism <name>', `${mechanisms.join(', ')}. Default: negotiated`)
-    .option('--token <token>', 'for OAUTHBEARER, and for HTTP')
-    .option('--tls', 'use TLS. The next three imply it')
-    .option('--tls-ca <file>', 'the authority that has signed the certificate of the broker, PEM')
-    .option('--tls-cert <file>', 'a client certificate, PEM')
-    .option('--tls-key <file>', 'its key')
+    .option('--url <url>', 'HTTP address of any broker (default: http://127.0.0.1:9644)')
+    .option('--user <name>', 'username for SASL and HTTP authentication')
+    .option('--password <password>', 'password for --user; prompted for on a terminal if omitted')
+    .option('--mechanism <name>', `SASL mechanism: ${mechanisms.join(', ')} (default: negotiated)`)
+    .option('--token <token>', 'bearer token for SASL OAUTHBEARER and HTTP authentication')
+    .option('--tls', 'connect with TLS; implied by --tls-ca, --tls-cert and --tls-key')
+    .option('--tls-ca <path>', "CA certificate that signed the broker's certificate (PEM)")
+    .option('--tls-cert <path>', 'client certificate (PEM)')
+    .option('--tls-key <path>', 'private key for the client certificate (PEM)')
 }
 
 /** Makes `work` the action of `command`. It receives a session, the parsed options and the first argument, and may return an exit code. */
@@ -82,12 +82,12 @@ export async function inSession(
     const code = await work({ api, terminal, json, show, confirm }).finally(() => terminal.progress(null))
     await terminal.flushed()
     if (terminal.outputFailure !== null)
-      throw new ApiError(500, 'OUTPUT_FAILED', `the output cannot be written: ${terminal.outputFailure.message}`)
+      throw new ApiError(500, 'OUTPUT_FAILED', `cannot write the output: ${terminal.outputFailure.message}`)
     return code
   }
   return await exitCodeOf(run, json, text => host.error(text))
 }
 
 async function askPassword(terminal: Terminal, user: string): Promise<string | null> {
-  return terminal.streams.stdin.isTTY === true ? await terminal.secret(`Password of ${user}: `) : null
+  return terminal.streams.stdin.isTTY === true ? await terminal.secret(`Password for ${user}: `) : null
 }

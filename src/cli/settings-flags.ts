@@ -1,37 +1,51 @@
 /** Flags for the settings of a broker, for the commands that need them. */
 import { Option } from 'commander'
-import type { Command } from 'commander'
+import type { Command, Help } from 'commander'
 import { ConfigError, loadConfig } from '../config/load.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { packageVersion } from '../config/package-version.ts'
-import { flagName, settingNames, settingOf } from '../config/settings.ts'
+import { flagName, presets, sections, settingNames, settingOf } from '../config/settings.ts'
 import type { SettingName } from '../config/settings.ts'
 import { exitCodes } from './exit-codes.ts'
 import type { Cli } from './host.ts'
+import { placeholderOf } from './placeholders.ts'
 
 /** Options that are not broker settings. */
 const ownOptions: ReadonlySet<string> = new Set(['--json', '--password', '--super', '--help-all'])
 
 /** Adds a flag for each setting. `--help` lists only the settings in `shown`, with the descriptions given there. */
 export function addFlags(command: Command, shown: Partial<Record<SettingName, string>>): Command {
-  for (const name of settingNames) {
-    // A flag without a value stands for true.
-    const value = settingOf(name).type === 'boolean' ? '[true|false]' : '<value>'
-    command.addOption(new Option(`${flagName(name)} ${value}`, shown[name]).hideHelp(shown[name] === undefined))
-  }
+  for (const name of settingNames)
+    command.addOption(new Option(`${flagName(name)} ${placeholderOf(name)}`, shown[name]).hideHelp(shown[name] === undefined))
   // Unknown flags are passed to `loadConfig`, which reports them and suggests the nearest name.
   return command.version(packageVersion(), '-v, --version', 'print the version').allowUnknownOption().allowExcessArguments()
 }
 
 export function addHelpForAll(command: Command): Command {
-  return command.option('--help-all', `all ${settingNames.length} settings, with their defaults`).on('option:help-all', () => {
-    for (const name of settingNames) {
-      const setting = settingOf(name)
-      const option = command.options.find(({ long }) => long === flagName(name))!.hideHelp(false)
-      option.description = `${setting.doc} Allowed: ${setting.allowed}. Default: ${setting.format(setting.default) || 'none'}.`
-    }
-    command.help()
+  return command.option('--help-all', `list all ${settingNames.length} settings and their defaults`).on('option:help-all', () => {
+    for (const { title, names } of sections)
+      for (const name of names) {
+        const option = command.options.find(({ long }) => long === flagName(name))!
+        option.hideHelp(false).helpGroup(`${title}:`).description = fullDescriptionOf(name)
+      }
+    command.configureHelp({ ...command.configureHelp(), formatItem: stacked, minWidthToWrap: 20 }).help()
   })
+}
+
+function fullDescriptionOf(name: SettingName): string {
+  const setting = settingOf(name)
+  const fallback = setting.format(setting.default) || 'none'
+  const variesByProfile = Object.values<Partial<Record<SettingName, number>>>(presets).some(
+    preset => name in preset && preset[name] !== setting.default,
+  )
+  const allowed = setting.type === 'boolean' ? '' : `\nValid values: ${setting.allowed}`
+  return `${setting.doc}${allowed}\n(default: ${fallback}${variesByProfile ? '; depends on --profile' : ''})`
+}
+
+/** Puts the description below the flag, because the longest flags leave no room beside them. */
+function stacked(term: string, _termWidth: number, description: string, help: Help): string {
+  const indent = ' '.repeat(6)
+  return `  ${term}\n${help.boxWrap(description, (help.helpWidth ?? 80) - indent.length).replaceAll(/^/gm, indent)}`
 }
 
 export async function withConfig(command: Command, cli: Cli, run: (loaded: LoadedConfig) => number | Promise<number>): Promise<void> {

@@ -5,6 +5,7 @@ import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Table } from '../http/api/contract/tables.ts'
 import { duckdbSecret, duckdbSelect, polarsScan, sparkRead, sparkStream } from '../http/api/contract/table-places.ts'
 import { wholeNumber } from './arguments.ts'
+import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'
 import { onBroker } from './session.ts'
 import type { Session } from './session.ts'
@@ -13,46 +14,47 @@ import { bytesText, counted, secondsText, timeText } from './terminal/units.ts'
 
 const pauseLimits: Readonly<Record<NonNullable<Table['streamPause']>['limit'], string>> = {
   maximum: '',
-  setting: ', as the settings of the broker, the topic or the table allow',
+  setting: ', limited by the broker, topic or table settings',
   retention: ', until records expire',
-  budget: ' at this traffic; for more, set table.deleted.file.retention.ms and table.log.retention.ms',
+  budget: ' at the current traffic; to allow longer pauses, set table.deleted.file.retention.ms and table.log.retention.ms',
   deletion: ', because rows were deleted at that age',
 }
 
 export function table(command: Command, cli: Cli): void {
-  const limit = ['-n, --limit <number>', 'at most so many', wholeNumber] as const
+  const sub = subcommandsOf(command, { topic: 'topic name' })
   onBroker(
     command
-      .command('describe <topic>', { isDefault: true })
-      .description('location, columns, freshness and size; the word may be left out')
-      .option('--credentials', 'print temporary credentials that can only read this table, as variables for a shell')
-      .addOption(new Option('--current', 'print those of the current-state table').implies({ credentials: true })),
+      .command('describe', { isDefault: true })
+      .argument('<topic>', 'topic name')
+      .description("show the table's location, columns, freshness and size (the default subcommand)")
+      .option('--credentials', 'print temporary read-only credentials for this table, as shell export statements')
+      .addOption(new Option('--current', "print credentials for the topic's current-state table instead").implies({ credentials: true })),
     cli,
     (session, options: { credentials?: boolean; current?: boolean }, topic: string) =>
       options.credentials === true ? printCredentials(session, topic, options.current === true) : describe(session, options, topic),
   )
   onBroker(
-    command
-      .command('history <topic>')
-      .description('the commits with their writers, newest first')
-      .option(...limit),
+    sub('history <topic>', "list the table's commits and their writers, newest first").option(
+      '-n, --limit <number>',
+      'maximum number of commits to list (default: 20)',
+      wholeNumber,
+    ),
     cli,
     history,
   )
   onBroker(
-    command
-      .command('files <topic>')
-      .description('the data files, newest first')
-      .option(...limit),
+    sub('files <topic>', "list the table's data files, newest first").option(
+      '-n, --limit <number>',
+      'maximum number of files to list (default: 100)',
+      wholeNumber,
+    ),
     cli,
     files,
   )
   onBroker(
-    command
-      .command('version <topic>')
-      .description('the first version that has an offset; bayou offsets goes the other way')
-      .requiredOption('--offset <number>', 'the offset', wholeNumber)
-      .option('-p, --partition <number>', 'Default: 0', wholeNumber),
+    sub('version <topic>', 'print the first table version that contains an offset (the inverse of bayou offsets)')
+      .requiredOption('--offset <number>', 'offset to look up (required)', wholeNumber)
+      .option('-p, --partition <number>', 'partition that the offset belongs to (default: 0)', wholeNumber),
     cli,
     version,
   )
@@ -117,7 +119,7 @@ async function describe({ api, terminal, json, show }: Session, _: object, topic
     )
     const flags = Object.entries(preview.configs).map(([name, value]) => `-c ${name}=${value}`)
     terminal.line()
-    terminal.line(`The messages are ${preview.formats.join(' and ')}. For these columns, also in older rows, run:`)
+    terminal.line(`The messages are ${preview.formats.join(' and ')}. To create these columns, including for existing rows, run:`)
     terminal.line({ text: `bayou topics alter ${topic} ${flags.join(' ')}`, style: 'cyan' })
   })
 }
@@ -163,7 +165,7 @@ async function files({ api, terminal, show }: Session, { limit }: { limit?: numb
       ['WRITTEN', 'ROWS', 'BYTES', 'PATH'],
       result.files.map(({ path, rows, bytes, modifiedAt }) => [timeText(modifiedAt), rows, bytes, path]),
     )
-    if (result.total > result.files.length) terminal.note(`The table has ${counted(result.total, 'file')}. --limit shows more.`)
+    if (result.total > result.files.length) terminal.note(`The table has ${counted(result.total, 'file')}. Use --limit to list more.`)
   })
 }
 

@@ -6,6 +6,7 @@ import { FULL_STORE_ADVICE, FULL_STORE_CURE } from '../metadata/change.ts'
 import { pairs, repeated, wholeNumber } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'
+import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'
 import { onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
@@ -28,62 +29,65 @@ interface Options {
 const deleting = /retention\.(ms|bytes)$|^cleanup\.policy$/
 
 export function topics(command: Command, cli: Cli): void {
-  const config = ['-c, --config <name=value>', 'a config, such as retention.ms=-1; may be repeated', pairs] as const
-  const sub = (usage: string, summary: string): Command => command.command(usage).description(summary)
+  const config = ['-c, --config <name=value>', 'topic config, such as retention.ms=-1 (repeatable)', pairs] as const
+  const sub = subcommandsOf(command, { topic: 'topic name' })
   onBroker(
     sub('list', 'list the topics')
       .alias('ls')
-      .option('-a, --all', 'with the internal ones')
-      .option('--deleted', 'those that can be undeleted'),
+      .option('-a, --all', 'include internal topics')
+      .option('--deleted', 'list deleted topics that can still be undeleted'),
     cli,
     list,
   )
   onBroker(
     sub('create <topic...>', 'create topics')
-      .option('-p, --partitions <number>', 'Default: num.partitions of the broker', wholeNumber)
+      .option('-p, --partitions <number>', "number of partitions (default: the broker's num.partitions)", wholeNumber)
       .option(...config),
     cli,
     create,
   )
   onBroker(
-    sub('describe <topic>', 'show partitions, offsets and configs').option('-a, --all', 'also the configs that are not set'),
+    sub('describe <topic>', "show a topic's partitions, offsets and configs").option(
+      '-a, --all',
+      'include configs that are not set on the topic',
+    ),
     cli,
     describe,
   )
   onBroker(
-    sub('alter <topic>', 'change configs, or add partitions')
-      .option('-p, --partitions <number>', 'the new total', wholeNumber)
+    sub('alter <topic>', "change a topic's configs, or add partitions")
+      .option('-p, --partitions <number>', 'new total number of partitions', wholeNumber)
       .option(...config)
-      .option('--unset <name>', 'restore the default of a config; may be repeated', repeated)
+      .option('--unset <name>', 'reset a topic config to its default (repeatable)', repeated)
       .option(...yesOption),
     cli,
     alter,
   )
   onBroker(
     sub('trim <topic>', 'delete the records before an offset')
-      .requiredOption('--before <offset>', 'the first offset that stays', wholeNumber)
-      .option('-p, --partition <number>', 'Default: all', wholeNumber)
+      .requiredOption('--before <offset>', 'first offset to keep (required)', wholeNumber)
+      .option('-p, --partition <number>', 'trim only this partition (default: all)', wholeNumber)
       .option(...yesOption),
     cli,
     trim,
   )
-  const id = ['--id <id>', 'one of several deleted topics of this name. Default: the last one'] as const
+  const id = ['--id <id>', 'topic id, if several deleted topics have this name (default: the most recently deleted)'] as const
   onBroker(
-    sub('delete <topic...>', 'delete topics with their records; by default they can be undeleted for 24 hours')
-      .option('--purge', 'remove them for good, now')
+    sub('delete <topic...>', 'delete topics and their records; by default they can be undeleted for 24 hours')
+      .option('--purge', 'delete the topics immediately and permanently')
       .option(...yesOption),
     cli,
     remove,
   )
   onBroker(
-    sub('undelete <topic>', 'bring a deleted topic back, with its table, configs and the offsets of groups')
-      .option('--as <name>', 'under another name')
+    sub('undelete <topic>', 'restore a deleted topic with its table, configs and consumer group offsets')
+      .option('--as <name>', 'restore the topic under this name')
       .option(...id),
     cli,
     undelete,
   )
   onBroker(
-    sub('purge <topic>', 'remove a deleted topic for good')
+    sub('purge <topic>', 'permanently remove a deleted topic')
       .option(...id)
       .option(...yesOption),
     cli,
@@ -169,7 +173,7 @@ async function alter(
   // Validates the configs first, so that no partitions are added if the configs are invalid.
   if (changes.length > 0) await api.call('PATCH /topics/:topic/configs', { topic, configs, validateOnly: true })
   const risky = changes.find(([name, value]) => deleting.test(name) && value !== '-1')
-  if (risky !== undefined) await confirm(`A change of ${risky[0]} may delete records of ${topic}. Go on?`)
+  if (risky !== undefined) await confirm(`Changing ${risky[0]} may delete records from ${topic}. Continue?`)
   if (partitions !== undefined) await api.call('POST /topics/:topic/partitions', { topic, partitions })
   if (changes.length > 0) await api.call('PATCH /topics/:topic/configs', { topic, configs })
   show({ name: topic, partitions, configs }, () => terminal.line(`Changed the topic ${topic}.`))
@@ -215,7 +219,7 @@ async function remove(
   if (isForGood) await api.call('GET /deleted-topics', {})
   const records = recordsIn(details)
   await confirm(
-    `Delete ${names.join(', ')} with ${records === null ? 'all records' : counted(records, 'record')}${isForGood ? ', for good' : ''}?`,
+    `${isForGood ? 'Permanently delete' : 'Delete'} ${names.join(', ')} with ${records === null ? 'all records' : counted(records, 'record')}?`,
   )
   for (const { name: topic, id } of details) {
     if (isForGood) for (const warning of await deleteForGood(api, topic, id)) terminal.warn(warning)
@@ -249,7 +253,7 @@ async function undelete({ api, terminal, show }: Session, { as, id }: Options, t
 }
 
 async function purge({ api, terminal, show, confirm }: Session, { id }: Options, topic: string): Promise<void> {
-  await confirm(`Remove the deleted topic ${topic} for good?`)
+  await confirm(`Permanently remove the deleted topic ${topic}?`)
   const { warnings = [] } = await api.call('DELETE /deleted-topics/:topic', { topic, id })
   for (const warning of warnings) terminal.warn(warning)
   show({ purged: topic }, () => terminal.line(`Purged the deleted topic ${topic}.`))

@@ -1,12 +1,13 @@
 /** `bayou transactions`: list and abort. */
 import type { Command } from 'commander'
+import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'
 import { onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
 import { secondsText } from './terminal/units.ts'
 
 export function transactions(command: Command, cli: Cli): void {
-  const sub = (usage: string, summary: string): Command => command.command(usage).description(summary)
+  const sub = subcommandsOf(command, { id: 'transactional id' })
   onBroker(sub('list', 'list the open transactions, oldest first').alias('ls'), cli, list)
   onBroker(sub('abort <id>', 'abort an open transaction, and fence its producer').option(...yesOption), cli, abort)
 }
@@ -28,7 +29,7 @@ async function list({ api, terminal, show }: Session): Promise<void> {
 }
 
 async function abort({ api, terminal, show, confirm }: Session, _: object, transaction: string): Promise<void> {
-  await confirm(`Discard the records of the open transaction of ${transaction}, and fence its producer?`)
+  await confirm(`Abort the open transaction of ${transaction}, discard its records and fence its producer?`)
   const result = await api.call('POST /transactions/:transaction/abort', { transaction })
   show(result, () => terminal.line(`Ended the transaction of ${transaction}, and fenced its producer.`))
 }

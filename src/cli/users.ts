@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { clientVariables } from '../config/client-variables.ts'
 import { aclsForEverything } from './super-user.ts'
 import { usageError } from './failure.ts'
+import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'
 import { inSession, onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
@@ -15,26 +16,29 @@ interface AddOptions {
   readonly json?: boolean
 }
 
-const superOption = ['--super', 'allow the user everything with ACLs, which can be changed like all others'] as const
-const passwordHelp = 'Without it, the first line of the standard input is used'
+const superOption = ['--super', 'grant the user all permissions, using regular ACLs that you can change later'] as const
+const passwordHelp = 'password to set for the user (default: the first line of standard input)'
 
 export function users(command: Command, cli: Cli): void {
-  const sub = (usage: string, summary: string): Command => command.command(usage).description(summary)
+  const sub = subcommandsOf(command, { name: 'username' })
   onBroker(sub('list', 'list the users').alias('ls'), cli, list)
   onBroker(
-    sub('create <name>', 'create a user, or change the password')
-      .option('--new-password <password>', `the password of that user. ${passwordHelp}`)
+    sub('create <name>', "create a user, or change a user's password")
+      .option('--new-password <password>', passwordHelp)
       .option(...superOption),
     cli,
     create,
   )
-  onBroker(sub('delete <name>', 'delete a user; its ACLs stay').option(...yesOption), cli, remove)
-  const add = sub('add <name>', 'like create, but in a store, also before its first start')
-    .option('--password <password>', `the password. ${passwordHelp}`)
+  onBroker(sub('delete <name>', 'delete a user, but keep its ACLs').option(...yesOption), cli, remove)
+  const add = sub('add <name>', 'create a user directly in the object store; works without a running broker, even before the first start')
+    .option('--password <password>', passwordHelp)
     .option(...superOption)
     .addOption(new Option('--json').hideHelp())
   // The other settings of `serve` are valid too, so that the same file can be used.
-  addFlags(add, { store: 'the store of the broker', config: 'a file with its settings' }).action((name: string, options: AddOptions) =>
+  addFlags(add, {
+    store: 'object store that the broker uses (default: ./bayou-data)',
+    config: 'configuration file with broker settings',
+  }).action((name: string, options: AddOptions) =>
     withConfig(add, cli, loaded => {
       const { password, json = false, super: isSuper = false } = options
       const namesBroker = [clientVariables.broker, clientVariables.url].some(variable => cli.host.environment[variable])
@@ -60,8 +64,8 @@ async function create(
   options: { newPassword?: string | undefined; super?: boolean },
   user: string,
 ): Promise<void> {
-  const password = options.newPassword ?? (await terminal.secret(`New password of ${user}: `))
-  if (password === '') throw usageError('the password is empty')
+  const password = options.newPassword ?? (await terminal.secret(`New password for ${user}: `))
+  if (password === '') throw usageError('the password is empty', 'Enter a password at the prompt, or provide it on standard input.')
   await api.call('PUT /users/:user', { user, password })
   if (options.super === true) {
     const acls = aclsForEverything(user).map(({ type, name, pattern, ...entry }) => ({

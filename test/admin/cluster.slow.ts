@@ -55,8 +55,11 @@ test('bayou cost has the bill of all brokers, and bayou table the pause of a str
   await produce(api, 'billed', ['a'.repeat(1000)])
   const run = (line: string): Promise<string> => output({ BAYOU_URL: urlOf(other) }, line)
   await eventually('the record is in the table', async () => (await api.call('GET /topics/:topic/table', { topic: 'billed' })).rows === 1)
-  assert.match(await run('table billed'), /readStream.*skipChangeCommits.*billed"\)\nStream may pause +for 60 min, as the settings/)
-  assert.match(await run('cost'), /^From .* of requests by 2 brokers\.[^]*^Broker \d, which costs most, has the profile/m)
+  assert.match(
+    await run('table billed'),
+    /readStream.*skipChangeCommits.*billed"\)\nStream may pause +for 60 min, limited by the broker, topic or table settings/,
+  )
+  assert.match(await run('cost'), /^From .* of requests by 2 brokers\.[^]*^Broker \d, the most expensive, has the profile/m)
   const stored = async (flags: string): Promise<number> => JSON.parse(await run(`cost --json${flags}`)).storedBytes
   await eventually('the bill is the sum of both shares', async () => {
     const shares = await Promise.all(cluster.brokers.map(broker => stored(` --metrics ${urlOf(broker)}/metrics`)))

@@ -136,7 +136,7 @@ test('consume decodes on a terminal or with --decode, over Kafka and over HTTP; 
     assert.match(await output(target, `${line} --no-decode`, { isTerminal: true }), /^0x00/)
   }
   assert.match(await output({ BAYOU_BROKER: broker.address }, line, { isTerminal: true }), /^0x00/)
-  await fails(bayou({ BAYOU_BROKER: broker.address }, `${line} --decode`), 1, /needs the HTTP port/)
+  await fails(bayou({ BAYOU_BROKER: broker.address }, `${line} --decode`), 1, /requires a broker's HTTP port/)
 })
 
 test('a search reads the decoded JSON, and its cursor loses and repeats no hit', async () => {

@@ -128,7 +128,7 @@ test('a restored cluster has everything, and one topic returns under a new name'
   await fails(backup('restore @ta --store @a --topic orders --as a/b'), 1, /invalid/)
   await json(`restore @ta --store @a --topic orders --as earlier --id ${first.id}`)
   const attached = await backup('restore @ta --store @a --topic clicks --as clicks2')
-  assert.match(attached.error, /lake\/topics\/clicks is not in the backup, which has only the offsets of the attached topic clicks2/)
+  assert.match(attached.error, /lake\/topics\/clicks is not in the backup, which contains only the offsets of the attached topic clicks2/)
   assert.deepEqual(await recordsOf(original, 'earlier'), orders)
   assert.deepEqual(await recordsOf(original, 'clicks2'), await recordsOf(original, 'clicks'))
   await on(original, 'produce earlier', lines(50_000, 1))

@@ -89,7 +89,7 @@ test('an id that stands for another schema refuses the restore, in a value, a ke
 test('a topic brings its schemas with their references and later versions, under its new name', async () => {
   const { code, out, error } = await restore('second', 'orders --as sales')
   assert.equal(code, 0, error)
-  assert.match(out, /The subject sales-value has got 2 versions/)
+  assert.match(out, /Restored 2 versions of the subject sales-value/)
   assert.deepEqual(await registry(second, 'GET', '/subjects'), ['Money', 'sales-key', 'sales-value', 'stock-value'])
   assert.deepEqual(await registry(second, 'GET', '/schemas/ids/3'), await registry(first, 'GET', '/schemas/ids/3'))
   assert.deepEqual(await rows(second, 'SELECT sum(price.amount), sum(tax) FROM sales'), [[50, 14]])
@@ -102,8 +102,8 @@ test('an id that the backup lacks is given to no later schema', async () => {
 
 test('the command names the aborted transactions and the groups that are left out', async () => {
   const { error, out } = await restore('second', 'plain --as copy')
-  assert.match(error, /the transaction billing-1 was open at the backup, and is aborted with 3 records of copy/)
-  assert.match(error, /the group billing has no offsets in copy. It had 1 in partition 0\./)
+  assert.match(error, /the transaction billing-1 was open when the backup was taken, so it is aborted, discarding 3 records of copy/)
+  assert.match(error, /the group billing has no offsets in copy. Its offsets were 1 in partition 0\./)
   assert.doesNotMatch(error, /other/)
   assert.match(out, /The topic copy is restored/)
   const cluster = await bayou({}, `backup restore ${join(work, 'target')} --store ${join(work, 'whole')}`)
@@ -113,7 +113,7 @@ test('the command names the aborted transactions and the groups that are left ou
 
 test('in its own cluster, a topic brings back a schema that was deleted for good', async () => {
   for (const query of ['', '?permanent=true']) await registry(first, 'DELETE', `/subjects/clash-value${query}`)
-  assert.match((await restore('first', 'clash --as again')).out, /The subject again-value has got 1 version/)
+  assert.match((await restore('first', 'clash --as again')).out, /Restored 1 version of the subject again-value/)
   assert.doesNotMatch((await restore('first', 'orders --as same')).out, /subject/)
 })
 

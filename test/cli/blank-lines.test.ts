@@ -14,7 +14,7 @@ function read(...chunks: string[][]): { sent: string[]; warnings: string[] } {
 }
 
 test('blank lines are skipped with a note among JSON lines, and are values among others', () => {
-  const warnings = ['line 1 is blank: among JSON lines, blank ones are skipped', '2 blank lines were skipped']
+  const warnings = ['line 1 is blank; blank lines are skipped in JSON Lines input', '2 blank lines were skipped']
   assert.deepEqual(read(['', '{"a":1}'], [' \t', '{"a":2}']), { sent: ['{"a":1}', '{"a":2}'], warnings })
   assert.deepEqual(read(['text', '', '{}']), { sent: ['text', '', '{}'], warnings: [] })
   assert.deepEqual(read(['12', '']), { sent: ['12', ''], warnings: [] })

@@ -26,7 +26,7 @@ for (const [port, env] of Object.entries(ports)) {
       const { partitions, records, configs } = JSON.parse(await output(env(), `topics describe ${name} --json`))
       const set = configs.flatMap((config: { source: string; name: string }) => (config.source === 'set' ? [config.name] : []))
       assert.deepEqual([partitions.length, records, set], [3, 1, ['bayou.value.format']])
-      await fails(bayou(env(), `topics delete ${name} mistyped`), 1, /mistyped.*\nbayou topics list/)
+      await fails(bayou(env(), `topics delete ${name} mistyped`), 1, /mistyped.*\nRun bayou topics list/)
       await fails(bayou(env(), `topics delete ${name}`, { isTerminal: true, input: '\n' }), 1, /with 1 record\? \[y\/N\] bayou: nothing/)
       await output(env(), `topics delete ${name}`, { isTerminal: true, input: 'y\n' })
       assert.equal(JSON.parse((await bayou(env(), `topics describe ${name} --json`)).error).code, 'UNKNOWN_TOPIC_OR_PARTITION')
@@ -88,7 +88,7 @@ for (const [port, env] of Object.entries(ports)) {
       const run = (code: string) =>
         bayou(env(), `consume ${port}.head --from earliest`, { onOutput: () => Object.assign(new Error(code), { code }) })
       await fails(run('EPIPE'), 0, /^$/)
-      await fails(run('ENOSPC'), 1, /the output cannot be written: ENOSPC/)
+      await fails(run('ENOSPC'), 1, /cannot write the output: ENOSPC/)
     })
 
     test('groups are reset with a preview, described with their lag, and deleted', async () => {
@@ -118,9 +118,9 @@ for (const [port, env] of Object.entries(ports)) {
 test('CSV becomes JSON with keys, and lines that get no columns are named', async () => {
   const env = ports.http()
   await output(env, 'topics create sheet -p 1 -c bayou.value.format=json')
-  await fails(bayou(env, 'produce sheet --csv', { input: 'id;total\n1;2\n3\n' }), 1, /line 3 has 1 cell.*nothing was sent/)
+  await fails(bayou(env, 'produce sheet --csv', { input: 'id;total\n1;2\n3\n' }), 1, /line 3 has 1 field.*nothing was sent/)
   const sent = await bayou(env, 'produce sheet --key-column id', { input: 'id;total\r\n007;9,5\r\n' })
-  assert.deepEqual([sent.code, sent.error], [0, 'bayou: line 1 is the header, with the names id, total\n'])
+  assert.deepEqual([sent.code, sent.error], [0, 'bayou: line 1 is the header, with the columns id, total\n'])
   const { key, value } = JSON.parse(await output(env, 'consume sheet --from earliest --count 1 --json'))
   assert.deepEqual([key, value], ['007', '{"id":"007","total":9.5}'])
   const input = Buffer.from('{"total":1}\n{"total":\n{"city":"Köln"}\n', 'latin1')
@@ -128,7 +128,7 @@ test('CSV becomes JSON with keys, and lines that get no columns are named', asyn
   assert.equal((await bayou(env, 'produce untyped', { input })).error, '')
   assert.match(
     (await bayou(env, 'produce sheet', { input: '[{"total":1},{"total":2}]' })).error,
-    /line 1 is a JSON array, which is one record/,
+    /line 1 is a JSON array, which becomes a single record/,
   )
 })
 
@@ -157,7 +157,8 @@ test('table, offsets and cost use the HTTP port, and say so without it', async (
   assert.deepEqual(JSON.parse(await output(env, 'offsets rows --json')).endOffsets, [2, 0, 0, 0])
   assert.ok(JSON.parse(await output(env, 'cost --json')).stores[0].total > 0)
   assert.match(await output(env, 'cluster settings'), /^table\.flush\.interval\.ms +100 +60000$/m)
-  for (const line of ['table rows', 'offsets rows']) await fails(bayou(ports.kafka(), line), 1, /needs the HTTP port.*\n.*BAYOU_URL/)
+  for (const line of ['table rows', 'offsets rows'])
+    await fails(bayou(ports.kafka(), line), 1, /requires a broker's HTTP port.*\n.*BAYOU_URL/)
 })
 
 test('wrong addresses and arguments say what to do', async () => {
@@ -165,15 +166,15 @@ test('wrong addresses and arguments say what to do', async () => {
   await fails(
     bayou({ BAYOU_BROKER: '127.0.0.1:1' }, 'produce x', { input: new PassThrough() }),
     1,
-    /no broker answers at 127.0.0.1:1.*\nStart one/,
+    /cannot reach a broker at 127.0.0.1:1.*\nStart a broker/,
   )
-  await fails(bayou({ BAYOU_BROKER: http }, 'topics'), 2, /belongs in --url/)
-  await fails(bayou({ BAYOU_BROKER: http.slice('http://'.length) }, 'topics'), 1, /Check that this is its Kafka port/)
-  await fails(bayou({ BAYOU_URL: address }, 'topics'), 1, /Check that this is its HTTP port/)
-  await fails(bayou(ports.kafka(), 'topics --tls'), 1, /--tls exactly if/)
+  await fails(bayou({ BAYOU_BROKER: http }, 'topics'), 2, /For an HTTP address, use --url/)
+  await fails(bayou({ BAYOU_BROKER: http.slice('http://'.length) }, 'topics'), 1, /Check that this is the broker's Kafka port/)
+  await fails(bayou({ BAYOU_URL: address }, 'topics'), 1, /Check that this is the broker's HTTP port/)
+  await fails(bayou(ports.kafka(), 'topics --tls'), 1, /--tls if the port has TLS enabled, and not otherwise/)
   await fails(bayou(ports.kafka(), 'topics lst'), 2, /Did you mean/)
   for (const from of ['yesterday', '2026-02-30', '2026-12-01T00:00:00'])
-    await fails(bayou(ports.kafka(), `consume x --from ${from}`), 2, /with a zone/)
+    await fails(bayou(ports.kafka(), `consume x --from ${from}`), 2, /with a time zone/)
   await fails(bayou(ports.kafka(), 'topics create a/b'), 2, /a topic name must be/)
   await output({ BAYOU_BROKER: `127.0.0.1:1,${address}` }, 'topics')
   await output({ BAYOU_BROKER: '127.0.0.1:1' }, `topics --url ${http}`)
@@ -197,7 +198,7 @@ test('completion knows commands, options, topics and groups, but no name that a 
 test('the help of serve is one screen, and --help-all has the rest', async () => {
   const lines = (await output({}, 'serve --help')).trimEnd().split('\n')
   assert.ok(lines.length <= 24 && lines.every(({ length }) => length <= 80), lines.join('\n'))
-  assert.match(await output({}, 'serve --help-all'), /--lane-linger-ms <value>/)
+  assert.match(await output({}, 'serve --help-all'), /--lane-linger-ms <ms>/)
 })
 
 test('the first steps of docs/GETTING-STARTED.md and docs/CLI.md run', async () => {

@@ -61,6 +61,9 @@ test('the settings that would save most are named, with what they would save', (
 test('what cannot be read is one line, without a stack', async () => {
   const { broker } = subject
   assert.equal((await cost('--store', `${broker.store}/nothing`)).code, 1)
-  assert.match((await cost('--metrics', `${broker.http}/health/live`)).error, /has no metrics of a broker.*: the path is \/metrics\n$/)
-  assert.match((await cost('--metrics', 'http://127.0.0.1:1/metrics')).error, /cannot be read: .+\n$/)
+  assert.match(
+    (await cost('--metrics', `${broker.http}/health/live`)).error,
+    /returned no object store metrics from a Bayou broker; check that the URL path is \/metrics\n$/,
+  )
+  assert.match((await cost('--metrics', 'http://127.0.0.1:1/metrics')).error, /cannot read \S+: .+\n$/)
 })

@@ -36,7 +36,7 @@ test('all cells of a column decide its type, and no digit is lost', async () => 
   assert.equal(await column(['0.12345678901234567890', '-1E-05']), '0.12345678901234567890 -1E-05')
   assert.equal(await column(['01/02/2024', '2024-02-01']), '"01/02/2024" "2024-02-01"')
   assert.equal(await column(['13.02.2024']), '"13.02.2024"')
-  assert.match((await read('id,n\na,1\nTotal,1\n')).at(-1)!, /^line 3 looks like a row of totals/)
+  assert.match((await read('id,n\na,1\nTotal,1\n')).at(-1)!, /^line 3 looks like a totals row/)
   assert.equal(await column(['1.234'], { decimal: ',' }), '1234')
   assert.equal(await column(['1.234'], { decimal: '.' }), '1.234')
   assert.equal(await column(['1.234'], { text: ['a'] }), '"1.234"')
@@ -45,16 +45,16 @@ test('all cells of a column decide its type, and no digit is lost', async () => 
 
 test('what is damaged or can be read in two ways is refused with its line', async () => {
   const cases: [string | Buffer, RegExp][] = [
-    ['a;b\n1;1.234\n', /1.234 in line 2 may separate decimals or thousands/],
-    ['a,b;c\n1,2;3\n', /may be separated by "," or ";"/],
+    ['a;b\n1;1.234\n', /1.234 in line 2 could be a decimal or a thousands separator/],
+    ['a,b;c\n1,2;3\n', /delimiter is ambiguous: it could be "," or ";"/],
     ['name\nDoe, John\nRoe, Jane\n', /line 2 has a value in column 2, which has no name/],
     ['total\n9,50\n3,20\n', /line 2 has a value in column 2, which has no name/],
     ['a,b\nx,y,q\nz,w,r\n', /line 2 has a value in column 3, which has no name/],
-    ['a,b\n1,2\n3\n', /line 3 has 1 cell, but the header has 2/],
-    ['a,a\n1,2\n', /the name a twice/],
+    ['a,b\n1,2\n3\n', /line 3 has 1 field, but the header has 2/],
+    ['a,a\n1,2\n', /the duplicate column name a/],
     ['a,b\n1,2\na,b\n', /line 3 repeats the header/],
-    ['a,b\n1,"2\n3,4\n', /has a quote/],
-    [Buffer.from('a\nKöln\n', 'latin1'), /not text in UTF-8/],
+    ['a,b\n1,"2\n3,4\n', /has a misplaced or unclosed quote/],
+    [Buffer.from('a\nKöln\n', 'latin1'), /not UTF-8 text/],
     ['\n', /no header/],
   ]
   for (const [input, message] of cases) await assert.rejects(read(input), { code: 'INVALID_RECORD', message })
@@ -75,10 +75,10 @@ test('spaces after delimiters are dropped if the header has them, and otherwise 
   const keysOf = async (text: string) =>
     (await Array.fromAsync(csvRecords(Buffer.from(text), { keyColumn: 'key' }, one => warnings.push(one)))).flat().map(({ key }) => key)
   assert.deepEqual(await keysOf('id, "key"\n1, ann \n2, "b, c "\n'), ['ann', 'b, c '])
-  assert.match(warnings.pop()!, /spaces around cells are dropped/)
+  assert.match(warnings.pop()!, /spaces around values are trimmed/)
   assert.deepEqual(await keysOf('id,key\n1, 7\n'), [' 7'])
-  assert.match(warnings.pop()!, /the column key is sent with the spaces around its cells, as in " 7" in line 2/)
-  assert.match((await read('id,name\n1, Ann\n')).at(-1)!, /the column name is sent with the spaces/)
+  assert.match(warnings.pop()!, /the column key is sent with leading or trailing spaces in its values, as in " 7" in line 2/)
+  assert.match((await read('id,name\n1, Ann\n')).at(-1)!, /the column name is sent with leading or trailing spaces/)
 })
 
 test('titles, spaces, delimiters and line ends in any combination leave the records as they are', async () => {
@@ -123,7 +123,7 @@ test('a file of many pieces has each row once', async () => {
   )
 })
 
-const LABELS = 'the labels of the rows have no name in the header, and are sent as index'
+const LABELS = 'the first column (row labels) has no name in the header, so it is sent as the field index'
 
 test('the files of pandas and R are sent with the labels of their rows', async () => {
   const records = ['{"index":1,"land":"NA","celsius":20.5,"ok":true}', '{"index":2,"land":null,"celsius":null,"ok":false}', LABELS]
@@ -135,7 +135,10 @@ test('the files of pandas and R are sent with the labels of their rows', async (
   assert.equal((await read('"","mpg"\n"Mazda RX4",21\n'))[0], '{"index":"Mazda RX4","mpg":21}')
   for (const file of [',name\n0,ann\n1,bob\n', '"","name"\n"1","ann"\n"2","bob"\n']) assert.equal((await read(file)).length, 3, file)
   assert.equal((await read(',n\n7,1\n', { text: ['index'] }))[0], '{"index":"7","n":1}')
-  assert.match((await read(',v\n0,1.125\n')).join(), /^\{"index":0,"v":1.125\},in the column v, the mark of 1.125 in line 2 is read as/)
+  assert.match(
+    (await read(',v\n0,1.125\n')).join(),
+    /^\{"index":0,"v":1.125\},in the column v, the separator in 1.125 in line 2 is read as/,
+  )
   await assert.rejects(read(',v\n0,1\n,v\n'), /line 3 repeats the header/)
   assert.deepEqual(await read('"","land"\n"",NA\n'), ['{"land":"NA"}'], 'an empty first column has no labels')
 })
@@ -163,7 +166,7 @@ test('a first column without a name is refused if the rows at the top may be som
 test('a first row of data is not taken for the header in silence', async () => {
   for (const row of ['1,2026-05-04 10:00:00,20.5', '2026-05-04T10:00:00Z;hall', '7\tann\t31', 'hall,20.5', '20.5'])
     for (const rows of [[row], [row, row.replace(/\d/, '3')]])
-      assert.match((await read(rows.join('\n'))).at(-1)!, /^line 1 is taken as the header, but looks like data.*--columns/)
+      assert.match((await read(rows.join('\n'))).at(-1)!, /^line 1 is used as the header, but looks like data.*--columns/)
 })
 
 test('a name that is a value of the kind of its column causes a warning', async () => {
@@ -182,7 +185,7 @@ test('a name that is a value of the kind of its column causes a warning', async 
     ['ann,true'],
   ]
   for (const lines of rows)
-    assert.match((await read(lines.join('\n'))).join(), /line 1 is taken as the header, but looks like data/, lines[0])
+    assert.match((await read(lines.join('\n'))).join(), /line 1 is used as the header, but looks like data/, lines[0])
   for (const file of ['col1,col2\nval1,val2\n', 'id,mail,is true\nORD-1,a@example.com,true\n', 'name,@type\nann,x\n'])
     assert.equal((await read(file)).length, 1, `no warning for ${file}`)
 })
@@ -212,11 +215,11 @@ test('the columns of a file without a header can be named', async () => {
 
 test('lists, versions and codes become numbers only with a warning that names their column', async () => {
   assert.match(await column(['1,2', '3']), /^1.2 3 the column a is sent as numbers, so the comma .* 1,2 in line 2.*--text a$/)
-  assert.match(await column(['1.9', '1.10']), /the column a is sent as numbers, so 1.10 in line 3 loses its last zero/)
+  assert.match(await column(['1.9', '1.10']), /the column a is sent as numbers, so 1.10 in line 3 loses its trailing zero/)
   assert.match((await read('version\n1.10\n')).at(-1)!, /^the column version is sent as numbers/)
   assert.match((await read('appVersion\n1.20\n')).at(-1)!, /^the column appVersion is sent as numbers/)
   assert.deepEqual(await read('conversion\n0.10\n'), ['{"conversion":0.10}'])
-  assert.match(await column(['1234', '12E3']), /the column a is sent as numbers, so 12E3 in line 3 has an exponent/)
+  assert.match(await column(['1234', '12E3']), /the column a is sent as numbers, so 12E3 in line 3 is read as scientific notation/)
   assert.equal(await column(['1,2'], { decimal: ',' }), '1.2')
   for (const cells of [
     ['9.50', '12.25', '7'],

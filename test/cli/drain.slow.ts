@@ -52,7 +52,7 @@ test('topics leave a broker that is drained, stopped or paused, and keep their r
 
   assert.deepEqual(await Promise.all([drained.stop(), stopped.stop()]), [0, 0])
   assert.ok(stopped.log.some(({ msg }) => msg === 'moving topics to broker 0, because this broker drains'))
-  assert.equal(await drain(0), 'there is no other broker to take the topics\n')
+  assert.equal(await drain(0), 'there is no other broker to take over the topics\n')
 
   const paused = await start(1, 4000)
   await eventually('its share', async () => (await metric(paused, 'bundles_led')) > 0)

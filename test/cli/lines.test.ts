@@ -25,7 +25,7 @@ test('a line above the limit is refused after those before it', async () => {
   for (const chunks of [['ok\ntoo long\nnext\n'], ['ok\ntoo', ' lo', 'ng']]) {
     const lines = linesOf(Readable.from(chunks.map(chunk => Buffer.from(chunk))), 5)
     assert.deepEqual((await lines.next()).value, [Buffer.from('ok')])
-    await assert.rejects(lines.next(), /line 2 has more than 5 bytes/)
+    await assert.rejects(lines.next(), /line 2 exceeds the maximum of 5 bytes/)
   }
 })
 
@@ -38,5 +38,5 @@ test('UTF-16 with a byte-order mark, as Windows saves it, becomes UTF-8', async 
   for (const bytes of [little, Buffer.from(little).swap16()]) {
     for (const size of [1, 3, 100]) assert.deepEqual(await read(bytes, size), ['grüß', '\u010A😀'])
   }
-  await assert.rejects(read(little.subarray(0, -1), 100), /begins as UTF-16/)
+  await assert.rejects(read(little.subarray(0, -1), 100), /starts with a UTF-16 byte order mark/)
 })

@@ -20,10 +20,10 @@ const read = async (topic: string) => (await api.call('GET /topics/:topic/record
 test('plain text for a schema gets a warning, and --encode encodes keys and values', async () => {
   const topic = await newTopic(api, 1)
   assert.equal((await bayou(both, `produce ${await newTopic(api, 1)}`, nice)).error, '')
-  await fails(bayou(both, `produce ${topic} --encode`, nice), 1, /no schema of/)
+  await fails(bayou(both, `produce ${topic} --encode`, nice), 1, /no schema was found for/)
   const [key, value] = [await registry.register(`${topic}-key`, '"string"'), await registry.register(`${topic}-value`, shipment)]
   const input = `a|{"city":"Lyon"}\n${nice.input.repeat(1200)}b|{"city":1}\n${nice.input}`
-  await fails(bayou(both, `produce ${topic} --encode -K |`, { input }), 1, /value of line 1202 does not fit .*city must be string/)
+  await fails(bayou(both, `produce ${topic} --encode -K |`, { input }), 1, /value of line 1202 does not match .*city must be string/)
   const stored = (await read(topic)).map(one => [bytesOf(one.key), bytesOf(one.value)])
   assert.deepEqual(stored.shift(), [withId(key.id, avro('a')), withId(value.id, avro('Lyon'))])
   assert.deepEqual(
@@ -34,9 +34,9 @@ test('plain text for a schema gets a warning, and --encode encodes keys and valu
 
   const copies = { input: await output(both, `consume ${topic} -e -n 2 --json --decode`) }
   assert.equal((await bayou(both, `produce ${topic} --records`, copies)).error, '')
-  await fails(bayou(onlyKafka, `produce ${topic}`, nice), 0, /have schema \d+ \(as in a recent record\).*--encode/)
+  await fails(bayou(onlyKafka, `produce ${topic}`, nice), 0, /use schema \d+ \(as in a recent record\).*--encode/)
   await fails(bayou(both, `produce ${topic} -k a`, nice), 0, /keys of .*Avro[^]*values of .*Avro/)
-  await fails(bayou(both, `produce ${topic}`, { isTerminal: true }), 0, /--encode[^]*Each line is a record/)
+  await fails(bayou(both, `produce ${topic}`, { isTerminal: true }), 0, /--encode[^]*Type one record per line/)
   assert.equal((await bayou(both, `produce ${topic} --no-encode`, nice)).error, '')
 
   const withoutSubject = await newTopic(api, 1)
@@ -64,9 +64,13 @@ test('--records reads what consume --json writes', async () => {
   const input = await output(both, `consume ${source} -e --json`)
   await output(onlyKafka, `produce ${copy} --records --keep-partitions`, { input })
   assert.deepEqual(await read(copy), await read(source))
-  await fails(bayou(both, `produce ${narrow} --records`, { input: `${input}\n{"key":"a"}\n${input}` }), 1, /line 18 is no record: value/)
+  await fails(
+    bayou(both, `produce ${narrow} --records`, { input: `${input}\n{"key":"a"}\n${input}` }),
+    1,
+    /line 18 is not a valid record: value/,
+  )
   assert.equal((await read(narrow)).length, 16)
-  await fails(bayou(both, `produce ${narrow}`, { input }), 0, /--records reads such lines/)
+  await fails(bayou(both, `produce ${narrow}`, { input }), 0, /use --records to send such lines/)
 })
 
 test('SQL reads the JSON of all libraries, and NaN does not decide the type of a column', async () => {
@@ -93,6 +97,6 @@ test('validation and --encode refuse NaN and the infinities, which strict consum
   for (const input of ['{"x": NaN}', '{"x": Infinity}', '{"other": [-Infinity]}']) {
     const records = [{ value: { base64: withId(id, Buffer.from(input)).toString('base64') } }]
     await assert.rejects(api.call('POST /topics/:topic/records', { topic, records }), /it is not JSON/)
-    await fails(bayou(both, `produce ${topic} --encode`, { input }), 1, /line 1 does not fit .*not JSON/)
+    await fails(bayou(both, `produce ${topic} --encode`, { input }), 1, /line 1 does not match .*not JSON/)
   }
 })

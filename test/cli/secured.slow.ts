@@ -52,11 +52,11 @@ test('what is missing or wrong is named', async () => {
     await fails(bayou(over({ ...alice(), BAYOU_USER: '' }), 'topics'), 1, /BAYOU_USER and BAYOU_PASSWORD/)
     await fails(bayou(over({ ...alice(), BAYOU_TLS_CA: '', BAYOU_TLS: 'true' }), 'topics'), 1, /--tls-ca/)
   }
-  await fails(bayou({ ...alice(), BAYOU_TLS_CA: '' }, 'topics'), 1, /--tls exactly if/)
-  await fails(bayou({ ...alice(), BAYOU_TLS_CA: `${broker.folder}/none` }, 'topics'), 2, /files for TLS/)
+  await fails(bayou({ ...alice(), BAYOU_TLS_CA: '' }, 'topics'), 1, /--tls if the port has TLS enabled, and not otherwise/)
+  await fails(bayou({ ...alice(), BAYOU_TLS_CA: `${broker.folder}/none` }, 'topics'), 2, /cannot load the TLS files/)
   await fails(bayou({ ...way('MUTUAL-none'), BAYOU_TLS_CERT: '', BAYOU_TLS_KEY: '' }, 'topics'), 1, /--tls-cert/)
   await fails(bayou({ ...way('SASL_SSL-OAUTHBEARER'), BAYOU_TOKEN: 'a.b.c' }, 'topics'), 1, /BAYOU_TOKEN/)
-  await fails(bayou({ ...alice(), BAYOU_PASSWORD: '' }, 'topics'), 2, /has no password/)
+  await fails(bayou({ ...alice(), BAYOU_PASSWORD: '' }, 'topics'), 2, /no password was given/)
   const asked = await bayou({ ...alice(), BAYOU_PASSWORD: '' }, 'topics', { isTerminal: true, input: 'alice-secret\r' })
   assert.deepEqual([asked.code, asked.error.includes('alice-secret')], [0, false])
 })
@@ -64,7 +64,7 @@ test('what is missing or wrong is named', async () => {
 test('no ACL is created for a principal that can match nobody', async () => {
   for (const name of ['system:serviceaccount:shop:reports', 'Group:x']) {
     const options = `--deny --operation all --topic salaries --principal`
-    await fails(bayou(root(), `acls create ${options} ${name}`), 2, new RegExp(`would match nobody[^]*--principal User:${name}`))
+    await fails(bayou(root(), `acls create ${options} ${name}`), 2, new RegExp(`would match no client[^]*--principal User:${name}`))
     assert.equal(JSON.parse(await output(root(), `acls create ${options} User:${name} --json`)).acls[0].principal, `User:${name}`)
   }
   assert.match(await output(root(), 'acls delete --topic salaries'), /Deleted 2 ACLs/)
@@ -80,7 +80,7 @@ test('users and ACLs are managed over both ports', async () => {
     await output(admin, `acls create --principal ${user} --operation create,Describe-Configs --topic ${topic} --prefixed`)
     await output(own, `topics create ${topic}.a`)
     assert.match(await output(admin, `acls list --topic ${topic}`), /ALLOW +DESCRIBE_CONFIGS +TOPIC +owned\d +PREFIXED +\*/)
-    await fails(bayou(admin, 'acls delete'), 2, /name a principal or a resource/)
+    await fails(bayou(admin, 'acls delete'), 2, /specify the principal or resource/)
     assert.match(await output(admin, `acls delete --principal ${user}`), /Deleted 2 ACLs/)
     await output(admin, ['users', 'create', user, '--super', '--new-password', 'pä ss'])
     await output(own, `topics delete ${topic}.a`)

@@ -19,7 +19,7 @@ test('a pipe gets CSV of the records just produced, and a cut result is reported
   const statement = '-- all of them\nSELECT id, note FROM orders ORDER BY id;'
   const { code, out, error } = await bayou(env(), ['sql', statement, '--limit', '4', '--since', '1h'])
   assert.equal(out, 'id,note\r\n0,=1+1\r\n1,"a,""b""\n"\r\n2,""\r\n3,\r\n')
-  assert.equal(error, 'bayou: warning: the result is cut after 4 rows. --limit allows up to 100000.\n')
+  assert.equal(error, 'bayou: warning: the result was truncated after 4 rows. Use --limit to get up to 100000 rows.\n')
   assert.equal(code, 0)
   const later = JSON.parse(await output(env(), ['sql', 'SELECT count(*) FROM orders', '--since', '2999-01-01', '--json']))
   assert.deepEqual([later.rows, later.truncated, later.tables[0].name], [[[0]], false, 'orders'])
@@ -34,7 +34,7 @@ test('a terminal gets a table that fits it, with all digits and no control chara
     `-100.00000  NULL    ${'x'.repeat(59)}…`,
     '',
   ])
-  assert.match(error, /2 rows in [\d.]+ s\. Long values are cut/)
+  assert.match(error, /2 rows in [\d.]+ s\. Long values are truncated/)
 })
 
 test('the statement comes from a file as Windows saves it', async t => {
@@ -42,7 +42,7 @@ test('the statement comes from a file as Windows saves it', async t => {
   t.after(() => rm(folder, { recursive: true }))
   await writeFile(join(folder, 'q.sql'), "\uFEFF/* é */\r\nSELECT '=é' AS a, -1.5 AS b; -- end\r\n", 'utf16le')
   assert.equal(await output(env(), ['sql', '-f', join(folder, 'q.sql'), '--spreadsheet']), `\uFEFF"a","b"\r\n"'=é",-1.5\r\n`)
-  await fails(bayou(env(), ['sql', '-f', join(folder, 'none.sql')]), 2, /none\.sql cannot be read/)
+  await fails(bayou(env(), ['sql', '-f', join(folder, 'none.sql')]), 2, /cannot read .*none\.sql/)
 })
 
 test('an error of DuckDB keeps its lines', async () => {
@@ -50,7 +50,7 @@ test('an error of DuckDB keeps its lines', async () => {
 })
 
 test('wrong arguments and inputs are refused', async () => {
-  await fails(bayou(env(), 'sql', { input: ' \n' }), 2, /there is no statement/)
+  await fails(bayou(env(), 'sql', { input: ' \n' }), 2, /no SQL statement was given/)
   await fails(bayou(env(), 'sql', { input: Buffer.from("SELECT 'é'", 'latin1') }), 2, /not valid UTF-8/)
   await fails(bayou(env(), 'sql', { input: Readable.from(Array(65).fill(Buffer.alloc(65_536, ' '))) }), 2, /larger than 4 MiB/)
   await fails(bayou(env(), 'sql', { input: 'x'.repeat(100_001) }), 2, /at most 100,000 characters/)

@@ -118,12 +118,12 @@ test('bad input is refused with its reason', async () => {
   for (const [line, reason] of [
     ['--in 100', /such as 100MB\/s/],
     ['--in 100Mb/s', /such as 100MB\/s/],
-    ['--in 1001GB/s', /at most 1000GB/],
+    ['--in 1001GB/s', /maximum is 1000GB/],
     ['--in 0', /above 0/],
-    ['--out 0', /needs --in/],
+    ['--out 0', /requires --in/],
     ['--tables 2 --json', /"code":"INVALID_INPUT"/],
     ['--in 1MB/s --tables 0', /from 1 to/],
-    ['--in 1MB/s --retention-hours 1.5', /whole number/],
+    ['--in 1MB/s --retention-hours 1.5', /non-negative integer/],
     ['--in 1MB/s --values avro', /bytes, json/],
     ['--in 1MB/s --store memory:', /cannot be used with/],
   ] as const) {

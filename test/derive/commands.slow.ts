@@ -65,6 +65,6 @@ test('two topics become a third, from the command line to kafkajs, through a res
   assert.match(await output(env(), 'derive pause unified'), /State +paused/)
   assert.match(await output(env(), 'derive alter unified --on-error stop'), /State +paused[^]*On error +stop/)
   assert.match(await output(env(), 'derive resume unified'), /State +running/)
-  assert.match(await output(env(), 'derive detach unified'), /ordinary topic/)
+  assert.match(await output(env(), 'derive detach unified'), /regular topic/)
   await send(apiOf(broker), 'unified', ['anything'])
 })

@@ -136,7 +136,7 @@ test('what derived topics lack', async t => {
     assert.match(ofKeys, /^Readers of deleting see the key/)
     assert.match(said, /^A record of events that yields no row becomes a tombstone[^\n]*$/)
     assert.equal(await inStatus('deleting'), said)
-    await fails(bayou(env, 'derive alter deleting --skip-filtered'), 2, /pass a query/)
+    await fails(bayou(env, 'derive alter deleting --skip-filtered'), 2, /require a query/)
     await output(env, ['derive', 'alter', 'deleting', sql, '--no-skip-filtered'])
     await output(env, ['derive', 'create', 'skipping', sql, '--skip-filtered', '-c', 'cleanup.policy=compact'])
     await output(env, ['derive', 'alter', 'skipping', sql])

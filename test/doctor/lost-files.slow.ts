@@ -44,7 +44,7 @@ test('the doctor names what is lost, and a repair gives up only that', async t =
     /is missing\. The file contained 1 record: offsets 1 to 1 of partition 0\.\n +A broker may still be able to rewrite the file/,
   )
   assert.match(out, /is not a Parquet file of the expected size \(\d+ bytes\)\. The file contained 1 record: offsets 2 to 2 /)
-  await fails(bayou({}, 'doctor --verify'), 2, /needs --store/)
+  await fails(bayou({}, 'doctor --verify'), 2, /requires --store/)
 
   const later = { ...realEnv, clock: { ...realEnv.clock, now: () => Date.now() + 3_600_000 } }
   const repaired = await examineStore(path, later, () => undefined, { files: 'repair' })

@@ -98,6 +98,9 @@ test('a restore finds an older row of an erased key, whose record neither the ba
   await currentOf(topic).then(() => upserted(3))
   assert.equal((await api.call('POST /topics/:topic/erasures', { topic, keys: ['alice'] })).records, 1)
   const line = `backup restore ${target} --store ${broker.store} --topic ${topic} --as restored`
-  assert.match(await output(process.env as Record<string, string>, line), /0 records of restored again, and those that fingerprints find/)
+  assert.match(
+    await output(process.env as Record<string, string>, line),
+    /0 records of restored again, plus any that match the erasure's fingerprints/,
+  )
   assert.deepEqual(await currentOf('restored'), [['stays']])
 })

@@ -90,7 +90,7 @@ test('wrong input, and versions that are not there yet or no longer, get an answ
   for (const [status, list] of Object.entries(paths))
     for (const path of list) assert.equal((await get(topic.name, path)).status, Number(status), path)
   assert.deepEqual(await offsets('none'), [1, 'bayou: no such topic: none\n'])
-  assert.match((await offsets('none', '--http', '127.0.0.1:1'))[1], /no broker answers/)
+  assert.match((await offsets('none', '--http', '127.0.0.1:1'))[1], /cannot reach a broker/)
   await rm(join(subject.broker.store, deltaCommitKey(`topics/${topic.name}`, 0)))
   assert.match((await offsets(topic.name, '--version', '0'))[1], /before version 1/)
   assert.equal((await get(topic.name, 'partitions/0/offsets/0')).status, 410)

@@ -24,9 +24,9 @@ describe('a link to another Bayou', { concurrency: 5 }, () => {
     await fails(create(target.address), 1, /is this cluster itself/)
     await fails(create(`127.0.0.1:${sources.brokers[0]!.addresses.http!.port}`), 1, /Check that this is a Kafka port/)
     await fails(create(source.address, '--command-config', 'absent.properties'), 1, /the broker has no file .*absent.properties/)
-    await fails(create(source.address, '--command-config', '../client.properties'), 2, /put it into their link.config.dir/)
+    await fails(create(source.address, '--command-config', '../client.properties'), 2, /put it in their link.config.dir/)
     await fails(create(source.address, '--groups', '*'), 2, /\* is no regular expression/)
-    await fails(target.run('link create bad --topics x'), 2, /needs --bootstrap and --topics/)
+    await fails(target.run('link create bad --topics x'), 2, /requires --bootstrap, and either --topics/)
     await fails(target.run('link status bad'), 1, /there is no link bad/)
     const garbage = createServer(socket => void socket.on('error', () => {}).end(Buffer.from([0, 0, 0, 5, 0, 0, 0, 0, 9]))).listen(
       0,
@@ -228,7 +228,7 @@ describe('a link to another Bayou', { concurrency: 5 }, () => {
     await target.mirror('standby', 'events', ({ problem, lag }) => /ECONNREFUSED/.test(problem ?? '') && lag === null)
 
     await fails(target.run('link promote standby events'), 1, /does not answer.*\nWith --force/)
-    assert.match(await target.ok('link promote standby events --force'), /^Promoted events. The source has not answered/)
+    assert.match(await target.ok('link promote standby events --force'), /^Promoted events. The source did not respond/)
     assert.equal(await target.committed('readers', 'events'), 2)
     assert.equal(await target.send('events', '{"n":20}'), 2)
 

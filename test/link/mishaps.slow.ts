@@ -73,7 +73,7 @@ describe('a link to another Bayou', { concurrency: 3 }, () => {
     await target.ok(`link create pair --bootstrap ${source.address} --topics pair.*`)
     await source.ok('topics delete pair.gone')
     await target.send('pair.left', 'a')
-    assert.match(await target.ok('link promote pair --all --force'), /^Promoted pair.gone. The source has not .*\nPromoted pair.left.\n$/)
+    assert.match(await target.ok('link promote pair --all --force'), /^Promoted pair.gone. The source did not .*\nPromoted pair.left.\n$/)
     assert.deepEqual(await target.values('pair.left'), ['a'])
   })
 
@@ -82,7 +82,10 @@ describe('a link to another Bayou', { concurrency: 3 }, () => {
     await target.equals(source, 'dropped')
     await target.ok('link pause dropped')
     await source.send('dropped', 'b', 'c')
-    assert.match(await target.ok('link delete dropped --force'), /^Promoted dropped. It lacks 2 offsets of the source.\nDeleted the link/)
+    assert.match(
+      await target.ok('link delete dropped --force'),
+      /^Promoted dropped. It is missing 2 offsets from the source.\nDeleted the link/,
+    )
   })
 
   it('counts what a lost source has acknowledged to producers here, and names its loss once', async () => {
@@ -97,7 +100,7 @@ describe('a link to another Bayou', { concurrency: 3 }, () => {
     await eventually('the problems', async () => (await target.status('lost')).mirrors.every(({ problem }) => problem !== null))
     assert.match((await target.run('link status lost')).error, /^bayou: warning: \(link\) and 3 more: .*ECONNREFUSED.*\n$/)
     assert.doesNotMatch((await target.run('doctor')).out, /topic lost/)
-    assert.match(await target.ok('link promote lost lost.a --force'), /It lacks 2 offsets of the source. The source has not answered/)
+    assert.match(await target.ok('link promote lost lost.a --force'), /It is missing 2 offsets from the source. The source did not respond/)
   })
 
   it('follows a group that has gone back before its members here have timed out', async () => {
@@ -119,7 +122,10 @@ describe('a link to another Bayou', { concurrency: 3 }, () => {
     try {
       await target.ok('link resume early')
       const { code, error } = await target.run('link promote early early')
-      assert.match(error, /early: late has members at the source, which get no new records after the promotion/)
+      assert.match(
+        error,
+        /early: the group late still has members on the source cluster; they will receive no new records after the promotion/,
+      )
       assert.equal(code, 0)
       assert.match((await target.run('doctor')).out, /The group late still reads at the source/)
     } finally {

@@ -281,7 +281,7 @@ describe('attached tables', { skip: noDeltaReaders }, () => {
     const host = { out: (text: string) => void (result.out += text), error: (text: string) => void (result.error += text) }
     const options = { broker: broker.address, partitions: 1, key: 'page' }
     assert.equal(await attachTable(table('visits'), options, host), 0, result.error)
-    assert.match(result.out, /records of the topic visits/)
+    assert.match(result.out, /as the topic visits/)
     assert.deepEqual(await all(broker, 'visits', 1), [{ partition: 0, offset: 0, key: '/', value: { page: '/' } }])
     assert.equal(await attachTable(table('visits'), options, host), 1)
     assert.match(result.error, /Topic 'visits' already exists/)

@@ -31,7 +31,7 @@ test('register, list, show and diff', async () => {
   assert.deepEqual([checked.code, /not compatible.*\n.*at \/a/.test(checked.out)], [1, true])
   await fails(bayou(onSource, 'schemas register money - --type avro', wrong), 1, /incompatible/)
   await fails(bayou(onSource, 'schemas register money -', wrong), 2, /--type/)
-  await fails(bayou(onSource, `schemas register money ${folder}/none.avsc`), 2, /cannot be read/)
+  await fails(bayou(onSource, `schemas register money ${folder}/none.avsc`), 2, /cannot read the schema/)
   await fails(bayou(onSource, 'schemas diff money'), 1, /no version before 1/)
   await output(onSource, 'schemas register money - --type avro', { input: record('Money', { name: 'b', type: 'long', aliases: ['a'] }) })
   await output(onSource, 'schemas register cart - --type avro --reference Money=money:1', { input: '["null", "Money"]' })
@@ -48,7 +48,7 @@ test('register, list, show and diff', async () => {
     await output(onSource, 'schemas diff money'),
     /^--- version 1, id 1\n\+\+\+ version 2, id 2\n@@\n[^]*\n- +"type": "int"\n\+ +"name": "b",\n/,
   )
-  await fails(bayou(onSource, 'schemas list none'), 1, /not found.*\nbayou schemas list/)
+  await fails(bayou(onSource, 'schemas list none'), 1, /not found.*\nRun bayou schemas list/)
 })
 
 test('an import keeps ids, versions, deletions and levels, and can be repeated', async () => {
@@ -137,7 +137,7 @@ test('register takes what show --json has printed, and a file in Latin-1', async
   for (const id of ids) assert.equal(await register(`copy${id} -`, await output(env, `schemas show --id ${id} --json`)), id)
   const saved = await output(env, 'schemas show strict --json')
   assert.equal(await register('again - --type json', saved), ids[0])
-  await fails(bayou(env, 'schemas register other - --type avro', { input: saved }), 2, /type JSON, not AVRO/)
+  await fails(bayou(env, 'schemas register other - --type avro', { input: saved }), 2, /type JSON, but --type is AVRO/)
   await register('keyword - --type json', '{"schema":"mine","type":"string"}')
   assert.equal(JSON.parse(await output(env, 'schemas show keyword')).type, 'string')
 

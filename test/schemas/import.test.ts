@@ -42,7 +42,7 @@ test('an import keeps GUIDs, outlasts a limit on the rate, and goes on where a f
   source.rule = ({ path }) => (path.endsWith('/1') ? (passing.shift() ?? (++reads > 2 ? throttled(3600) : undefined)) : undefined)
   const first = await run()
   assert.equal(first.added, 2)
-  assert.match(first.problems.join(), /^c: It cannot be read: .*status 429/)
+  assert.match(first.problems.join(), /^c: Cannot read the subject: .*status 429/)
   reads = 0
   assert.equal((await run()).added, 1)
   source.rule = () => undefined

@@ -44,8 +44,8 @@ export function clientOf(target: Target): Client {
   const http = target.http && { url: target.http.url, fetch: fetchOf(target.http) }
   const overHttp = (): NonNullable<typeof http> => {
     if (http !== null) return http
-    const hint = 'Name it with BAYOU_URL or --url, such as http://host:9644.'
-    throw new ApiError(501, 'NEEDS_HTTP', 'this command needs the HTTP port of a broker', hint)
+    const hint = 'Set --url or BAYOU_URL to the HTTP address, such as http://host:9644.'
+    throw new ApiError(501, 'NEEDS_HTTP', "this command requires a broker's HTTP port", hint)
   }
   const apiFor = (key: RouteKey): Api => {
     if (overKafka !== null && key in kafkaOperations) return overKafka

@@ -38,7 +38,7 @@ export function fetchOf({ url: root, authorization, tls }: HttpTarget): Fetch {
       })
       if (['POST', 'PATCH'].includes(method) && RUNS_QUERIES.test(url.slice(root.length)))
         request.on('finish', () => request.setTimeout(QUERY_MS))
-      request.on('timeout', () => request.destroy(new Error('no response in time')))
+      request.on('timeout', () => request.destroy(new Error('the request timed out')))
       request.on('error', error => reject(failure(error)))
       request.end(body ?? undefined)
     })
@@ -53,18 +53,18 @@ function refusalOf(
   if (status === 401) {
     const challenge = headers['www-authenticate'] ?? ''
     const reason = /error_description="([^"]*)"/.exec(challenge)?.[1]
-    if (reason !== undefined) return new ApiError(401, 'UNAUTHENTICATED', `${root} has refused the token`, `${reason}.`)
+    if (reason !== undefined) return new ApiError(401, 'UNAUTHENTICATED', `${root} rejected the token`, `${reason}.`)
     const wantsToken = /^bearer/i.test(challenge)
     const hint = wantsToken
-      ? 'Set BAYOU_TOKEN to the http.token of the broker, or to a token of its OAuth provider.'
+      ? "Set BAYOU_TOKEN to the broker's http.token, or to a token from its OAuth provider."
       : 'Set BAYOU_USER and BAYOU_PASSWORD, or pass --user.'
-    return new ApiError(401, 'UNAUTHENTICATED', `${root} ${hasCredentials ? 'has refused the credentials' : 'needs authentication'}`, hint)
+    return new ApiError(401, 'UNAUTHENTICATED', `${root} ${hasCredentials ? 'rejected the credentials' : 'requires authentication'}`, hint)
   }
   const isExpected = status === 200 ? !isOfApi || /json|event-stream/.test(headers['content-type'] ?? '') : status >= 400 && status < 600
   if (isExpected) return null
   const hint =
-    headers.location === undefined ? 'Name the HTTP port of a broker with --url or BAYOU_URL.' : `It redirects to ${headers.location}.`
-  return new ApiError(502, 'NOT_A_BROKER', `${root} does not answer as a broker does (status ${status})`, hint)
+    headers.location === undefined ? "Set --url or BAYOU_URL to a broker's HTTP address." : `It redirects to ${headers.location}.`
+  return new ApiError(502, 'NOT_A_BROKER', `${root} did not respond like a Bayou broker (HTTP status ${status})`, hint)
 }
 
 async function* chunksOf(response: IncomingMessage, failure: (error: Error) => Error): AsyncGenerator<Uint8Array> {

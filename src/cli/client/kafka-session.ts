@@ -49,8 +49,8 @@ export class KafkaSession implements KafkaCalls {
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
       const hint = this.#isUnproven
-        ? 'If the listener has SASL, set BAYOU_USER and BAYOU_PASSWORD, or pass --user.'
-        : 'Check that the broker runs.'
+        ? 'If the listener requires SASL, set BAYOU_USER and BAYOU_PASSWORD, or pass --user.'
+        : 'Check that the broker is running.'
       throw unreachable('kafka', this.#address, causeOf(error), hint)
     }
   }
@@ -95,12 +95,15 @@ export class KafkaSession implements KafkaCalls {
       } catch (error) {
         if (!(error instanceof SaslError)) throw error
         if (error.kind === 'impostor') throw new ApiError(502, 'NOT_A_BROKER', error.message, 'Check the address.')
-        const hint = mechanism === 'OAUTHBEARER' ? 'Check --token or BAYOU_TOKEN.' : 'Check the user and the password.'
+        const hint = mechanism === 'OAUTHBEARER' ? 'Check --token or BAYOU_TOKEN.' : 'Check the username and password.'
         refusal ??= new ApiError(401, 'SASL_AUTHENTICATION_FAILED', error.message, hint)
       }
       if (candidates.length > 0) continue
-      const hint = 'Choose one with --mechanism. PLAIN without TLS shows the password to the network.'
-      throw refusal ?? new ApiError(401, 'UNSUPPORTED_SASL_MECHANISM', `${this.#address} offers only ${offered.join(', ')}`, hint)
+      const hint = 'Choose one with --mechanism. PLAIN without TLS sends the password in cleartext.'
+      throw (
+        refusal ??
+        new ApiError(401, 'UNSUPPORTED_SASL_MECHANISM', `${this.#address} supports only these SASL mechanisms: ${offered.join(', ')}`, hint)
+      )
     }
   }
 
@@ -133,7 +136,7 @@ function causeOf(error: Error): Error {
 function candidatesOf({ login, token, mechanism }: KafkaTarget, { host, tls }: Endpoint): Mechanism[] {
   if (mechanism !== null) {
     if ((mechanism === 'OAUTHBEARER' ? token : login) !== null) return [mechanism]
-    throw usageError(`the mechanism ${mechanism} needs ${mechanism === 'OAUTHBEARER' ? '--token' : '--user'}`)
+    throw usageError(`the SASL mechanism ${mechanism} requires ${mechanism === 'OAUTHBEARER' ? '--token' : '--user'}`)
   }
   if (login === null) return token === null ? [] : ['OAUTHBEARER']
   return ['SCRAM-SHA-256', 'SCRAM-SHA-512', ...(tls !== null || isLoopback(host) ? (['PLAIN'] as const) : [])]

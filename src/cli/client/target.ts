@@ -70,17 +70,22 @@ function addressOf(text: string, hasTls: boolean, tls: () => SecureContext): Kaf
   const [, protocol, bracketed, host = bracketed, port = KAFKA_PORT] =
     /^(?:((?:sasl_)?(?:plaintext|ssl)):\/\/)?(?:\[([\w:.%]+)\]|([\w.-]+|[\da-f:]+(?=:\d+$)))(?::(\d{1,5}))?$/i.exec(text) ?? []
   if (host === undefined || Number(port) < 1 || Number(port) > 65_535) {
-    const hint = /^https?:/i.test(text) ? 'The address of the HTTP port belongs in --url or BAYOU_URL.' : undefined
-    throw usageError(`--broker or BAYOU_BROKER is "${text}": an address has the form host:port`, hint)
+    const hint = /^https?:/i.test(text) ? 'For an HTTP address, use --url or BAYOU_URL instead.' : undefined
+    throw usageError(`--broker or BAYOU_BROKER is "${text}": expected host:port`, hint)
   }
   return { host, port: Number(port), tls: (protocol === undefined ? hasTls : /ssl$/i.test(protocol)) ? tls() : null }
 }
 
 function httpOf(text: string, hasTls: boolean, tls: () => SecureContext, login: Login | null, token: string | null): HttpTarget {
   const url = URL.parse(text.includes('://') ? text : `${hasTls ? 'https' : 'http'}://${text}`)
-  if (url === null || !/^https?:$/.test(url.protocol)) throw usageError('--url, --http and BAYOU_URL have the form http://host:port')
+  if (url === null || !/^https?:$/.test(url.protocol))
+    throw usageError('invalid URL in --url, --http or BAYOU_URL: expected http://host:port or https://host:port')
   const pair = url.username === '' ? login && `${login.user}:${login.password}` : unescape(`${url.username}:${url.password}`)
-  if (token !== null && !/^[\x21-\x7e]+$/.test(token)) throw usageError('the token has characters that no token has')
+  if (token !== null && !/^[\x21-\x7e]+$/.test(token))
+    throw usageError(
+      'the token contains whitespace, control characters or non-ASCII characters',
+      'Check --token, BAYOU_TOKEN or BAYOU_HTTP_TOKEN.',
+    )
   return {
     url: url.origin + url.pathname.replace(/\/+$/, ''),
     authorization: pair === null ? token && `Bearer ${token}` : `Basic ${Buffer.from(pair).toString('base64')}`,
@@ -89,7 +94,7 @@ function httpOf(text: string, hasTls: boolean, tls: () => SecureContext, login: 
 }
 
 function contextOf(files: Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>): SecureContext {
-  if (files.cert === undefined && files.key !== undefined) throw usageError('--tls-key needs --tls-cert')
+  if (files.cert === undefined && files.key !== undefined) throw usageError('--tls-key requires --tls-cert')
   // One file may have both the certificate and its key.
   const paths = Object.entries({ ...files, key: files.key ?? files.cert })
   try {
@@ -98,8 +103,8 @@ function contextOf(files: Readonly<Record<'ca' | 'cert' | 'key', string | undefi
     // The system's message quotes the path. It must not be printed if a variable holds the key itself instead of a path.
     const isKey = paths.some(([, path]) => /-----BEGIN |[A-Za-z\d+/]{64}/.test(path ?? ''))
     throw usageError(
-      `the files for TLS cannot be used: ${isKey ? 'PEM text stands in the place of a path' : (error as Error).message}`,
-      '--tls-ca, --tls-cert and --tls-key name PEM files without a password.',
+      `cannot load the TLS files: ${isKey ? 'expected a file path, but got PEM content' : (error as Error).message}`,
+      '--tls-ca, --tls-cert and --tls-key must be paths to PEM files that are not password-protected.',
     )
   }
 }
@@ -107,15 +112,15 @@ function contextOf(files: Readonly<Record<'ca' | 'cert' | 'key', string | undefi
 function mechanismOf(text: string | undefined): Mechanism | null {
   if (text === undefined) return null
   const found = mechanisms.find(mechanism => mechanism === text.toUpperCase())
-  if (found === undefined) throw usageError(`--mechanism or BAYOU_MECHANISM is "${text}": allowed are ${mechanisms.join(', ')}`)
+  if (found === undefined) throw usageError(`--mechanism or BAYOU_MECHANISM is "${text}": expected one of ${mechanisms.join(', ')}`)
   return found
 }
 
 function flagOf(text: string | undefined): boolean | undefined {
-  if (text !== undefined && !/^(true|false|1|0)$/i.test(text)) throw usageError(`BAYOU_TLS is "${text}": allowed are true and false`)
+  if (text !== undefined && !/^(true|false|1|0)$/i.test(text)) throw usageError(`BAYOU_TLS is "${text}": expected true or false`)
   return text === undefined ? undefined : /^(true|1)$/i.test(text)
 }
 
 function missingPassword(user: string): never {
-  throw usageError(`the user ${user} has no password`, 'Set BAYOU_PASSWORD, or pass --password.')
+  throw usageError(`no password was given for the user ${user}`, 'Set BAYOU_PASSWORD, or pass --password.')
 }

@@ -78,9 +78,9 @@ export class Import {
         for (const version of versions) this.#report.versions = this.#versions.push(version)
       } catch (error) {
         if (!(error instanceof RemoteError)) throw error
-        this.#problem(subject, null, `It cannot be read: ${error.message}`)
+        this.#problem(subject, null, `Cannot read the subject: ${error.message}`)
         if (!error.mayPass) continue
-        for (const left of subjects.slice(at + 1)) this.#problem(left, null, 'It was not read. Run the import again to go on.')
+        for (const left of subjects.slice(at + 1)) this.#problem(left, null, 'The subject was not read. Run the import again to continue.')
         return
       }
     }

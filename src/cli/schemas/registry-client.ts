@@ -29,10 +29,15 @@ export async function ask<T>(api: Client, request: string, body?: object): Promi
     throw new ApiError(
       502,
       'NOT_A_REGISTRY',
-      `the HTTP port does not answer as a schema registry does (status ${response.status})`,
-      'Name a broker of release 0.2 or later with --url or BAYOU_URL.',
+      `the HTTP port did not respond like a schema registry (HTTP status ${response.status})`,
+      'Set --url or BAYOU_URL to a broker that runs Bayou 0.2 or later.',
     )
-  throw new ApiError(response.status, CODE_PREFIX + code, message, code === 40401 ? 'bayou schemas list shows the subjects.' : undefined)
+  throw new ApiError(
+    response.status,
+    CODE_PREFIX + code,
+    message,
+    code === 40401 ? 'Run bayou schemas list to see the subjects.' : undefined,
+  )
 }
 
 /** Whether the registry rejected the content of a request. False for server failures and for denied access. */

@@ -17,6 +17,7 @@ import { pairs, wholeNumber } from '../arguments.ts'
 import type { Pair } from '../arguments.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { usageError } from '../failure.ts'
+import { subcommandsOf } from '../help.ts'
 import type { Cli } from '../host.ts'
 import { onBroker } from '../session.ts'
 import type { Session } from '../session.ts'
@@ -41,35 +42,39 @@ interface ImportOptions {
 const PAGE = 200
 
 export function schemas(command: Command, cli: Cli): void {
-  const sub = (usage: string, summary: string): Command => command.command(usage).description(summary)
-  onBroker(sub('list [subject]', 'the subjects with their latest versions, or all versions of one').alias('ls'), cli, list)
+  const sub = subcommandsOf(command, {
+    subject: 'subject name, such as orders-value',
+    file: 'schema file, or - for standard input',
+    url: 'URL of the source schema registry',
+  })
+  onBroker(sub('list [subject]', 'list all subjects with their latest versions, or all versions of one subject').alias('ls'), cli, list)
   onBroker(
     sub('show [subject]', 'print a schema')
-      .option('--version <number>', 'Default: the latest', wholeNumber)
-      .addOption(new Option('--id <number>', 'the schema with this id, instead of a subject').argParser(wholeNumber).conflicts('version')),
+      .option('--version <number>', 'schema version (default: latest)', wholeNumber)
+      .addOption(new Option('--id <id>', 'look up the schema by id instead of by subject').argParser(wholeNumber).conflicts('version')),
     cli,
     showSchema,
   )
   onBroker(
-    sub('diff <subject>', 'what has changed between two versions')
-      .option('--from <number>', 'Default: the version before --to', wholeNumber)
-      .option('--to <number>', 'Default: the latest', wholeNumber),
+    sub('diff <subject>', 'show the differences between two versions of a subject')
+      .option('--from <version>', 'version to compare from (default: the version before --to)', wholeNumber)
+      .option('--to <version>', 'version to compare to (default: latest)', wholeNumber),
     cli,
     showChanges,
   )
-  const registering = sub('register <subject> <file>', 'add a version from a file; - is the standard input')
-    .option('--type <name>', 'avro, protobuf or json. Default: by the file, such as .avsc or .proto', typeName)
-    .option('--reference <name=subject[:version]>', 'a schema that it refers to, by default the latest version; repeatable', pairs)
-    .option('--normalize', 'ignore orders without a meaning')
-    .option('--dry-run', 'only check that it is compatible')
+  const registering = sub('register <subject> <file>', 'register a schema from a file as a new version of a subject')
+    .option('--type <type>', 'schema type: avro, protobuf or json (default: detected from the file, such as .avsc or .proto)', typeName)
+    .option('--reference <name=subject[:version]>', 'schema reference; uses the latest version unless one is given (repeatable)', pairs)
+    .option('--normalize', 'normalize the schema first')
+    .option('--dry-run', 'check compatibility without registering the schema')
   onBroker(registering, cli, (session, options: RegisterOptions, subject: string) =>
     register(session, options, subject, registering.args[1]!),
   )
   onBroker(
-    sub('import <url>', 'copy another registry with its ids; can be repeated')
-      .option('--source-user <name>', 'the user or API key for that registry')
-      .option('--source-password <password>', 'without it, the first line of the standard input is used')
-      .option('--source-ca <file>', 'the certificate authority (CA) that has signed its certificate, PEM'),
+    sub('import <url>', 'import another schema registry, preserving schema ids; safe to run again')
+      .option('--source-user <name>', 'username or API key for the source registry')
+      .option('--source-password <password>', 'password for the source registry (default: the first line of standard input)')
+      .option('--source-ca <path>', "CA certificate that signed the source registry's certificate (PEM)"),
     cli,
     importFrom,
   )
@@ -107,7 +112,7 @@ async function showSchema(
   { version, id }: { version?: number; id?: number },
   subject: string | undefined,
 ): Promise<void> {
-  if ((subject === undefined) === (id === undefined)) throw usageError('name either a subject or --id')
+  if ((subject === undefined) === (id === undefined)) throw usageError('pass either a subject or --id')
   const found = await ask<Version>(api, `GET ${subject === undefined ? `/schemas/ids/${id}` : versionPath(subject, version ?? 'latest')}`)
   show(found, () => {
     terminal.note(`${found.schemaType}, id ${found.id}${subject === undefined ? '' : `, version ${found.version}`}`)
@@ -139,7 +144,8 @@ async function register({ api, terminal, show }: Session, options: RegisterOptio
   const saved = savedVersionIn(text)
   // Confluent's API leaves out the type of an Avro schema.
   const schemaType = saved === null ? (options.type ?? typeOf(file, text)) : (saved.schemaType ?? options.type ?? 'AVRO')
-  if (schemaType !== (options.type ?? schemaType)) throw usageError(`the file has a schema of the type ${schemaType}, not ${options.type}`)
+  if (schemaType !== (options.type ?? schemaType))
+    throw usageError(`the file contains a schema of type ${schemaType}, but --type is ${options.type}`, 'Omit --type.')
   const references = (options.reference ?? []).map(([name, target]) => {
     const [, other, version = -1] = /^(.*?)(?::(\d+))?$/s.exec(target)!
     return { name, subject: other, version: Number(version) }
@@ -188,14 +194,16 @@ async function importFrom(session: Session, options: ImportOptions, address: str
 
 async function sourceOf({ terminal }: Session, options: ImportOptions, address: string): Promise<RemoteRegistry> {
   const url = URL.parse(address)
-  if (url === null || !/^https?:$/.test(url.protocol)) throw usageError('the URL of a registry has the form http://host:port')
+  if (url === null || !/^https?:$/.test(url.protocol))
+    throw usageError('invalid source registry URL: expected http://host:port or https://host:port')
   const user = options.sourceUser ?? unescape(url.username)
-  const password = options.sourcePassword ?? (unescape(url.password) || (user === '' ? '' : await terminal.secret(`Password of ${user}: `)))
+  const password =
+    options.sourcePassword ?? (unescape(url.password) || (user === '' ? '' : await terminal.secret(`Password for ${user}: `)))
   let ca: string | null = null
   try {
     if (options.sourceCa !== undefined) ca = readPemFile(options.sourceCa)
   } catch (error) {
-    throw usageError(`--source-ca cannot be read: ${(error as Error).message}`)
+    throw usageError(`cannot read the --source-ca file: ${(error as Error).message}`)
   }
   const authorization = user === '' ? null : basicAuthorization(user, password)
   return new RemoteRegistry({ url: url.origin + url.pathname, authorization, ca }, realEnv.clock)
@@ -209,15 +217,15 @@ async function textOf(input: AsyncIterable<Buffer>, terminal: Session['terminal'
     for await (const chunk of input) {
       chunks.push(chunk)
       length += chunk.length
-      if (length > 2 * schemaLimits.bytes) throw new Error('it has more than 1 MiB')
+      if (length > 2 * schemaLimits.bytes) throw new Error('it exceeds the maximum size of 1 MiB')
     }
     const bytes = Buffer.concat(chunks)
     const marked = { fffe: 'utf-16le', feff: 'utf-16be', efbb: 'utf-8' }[bytes.toString('hex', 0, 2)]
     const encoding = marked ?? (isUtf8(bytes) ? 'utf-8' : 'latin1')
-    if (encoding === 'latin1') terminal.warn('the schema is not in UTF-8, so it is read as Latin-1')
+    if (encoding === 'latin1') terminal.warn('the schema is not valid UTF-8, so it is read as Latin-1')
     return new TextDecoder(encoding, { fatal: true }).decode(bytes)
   } catch (error) {
-    throw usageError(`the schema cannot be read: ${(error as Error).message}`)
+    throw usageError(`cannot read the schema: ${(error as Error).message}`)
   }
 }
 
@@ -225,10 +233,10 @@ function typeOf(file: string, schema: string): string {
   if (/\.avsc$/i.test(file)) return 'AVRO'
   if (/\.proto$/i.test(file)) return 'PROTOBUF'
   if (schema.includes('"$schema"')) return 'JSON'
-  throw usageError('the type of the schema is not known', 'Pass --type avro, protobuf or json.')
+  throw usageError('cannot detect the schema type', 'Pass --type avro, protobuf or json.')
 }
 
 function typeName(text: string): string {
-  if (!/^(avro|protobuf|json)$/i.test(text)) throw new InvalidArgumentError('It must be avro, protobuf or json.')
+  if (!/^(avro|protobuf|json)$/i.test(text)) throw new InvalidArgumentError('Expected avro, protobuf or json.')
   return text.toUpperCase()
 }

@@ -28,40 +28,47 @@ interface SqlOptions {
 
 export function sql(command: Command, cli: Cli): void {
   command
-    .argument('[statement]', "one query in DuckDB's SQL. Default: the standard input")
+    .argument('[statement]', 'a single SQL query in DuckDB syntax (default: read from standard input)')
     .option('-f, --file <path>', 'read the statement from a file')
-    .option('--since <time>', 'only records of this age (15m, 2h, 7d) or time (2026-12-01T00:00:00Z) and newer ones', since)
-    .option('--limit <rows>', 'the most rows to print, up to 100000', limit, 1000)
-    .addOption(new Option('--csv', 'print CSV, as for a pipe or a file').conflicts('json'))
-    .addOption(new Option('--spreadsheet', 'print CSV in which no text is a formula').conflicts('json'))
+    .option(
+      '--since <time>',
+      'query only records from the last 15m, 2h, 7d, etc., or since a timestamp such as 2026-12-01T00:00:00Z',
+      since,
+    )
+    .option('--limit <rows>', 'maximum number of rows to print, up to 100000', limit, 1000)
+    .addOption(new Option('--csv', 'print CSV (default: on when the output is a pipe or a file)').conflicts('json'))
+    .addOption(
+      new Option('--spreadsheet', 'print CSV for spreadsheets, with text escaped so that it cannot run as a formula').conflicts('json'),
+    )
   acceptSqlComments(command)
   onBroker(command, cli, (session, options: SqlOptions, statement?: string) => run(session, options, statement, cli))
 }
 
 function since(text: string): number {
   const time = timeOf(text)
-  if (time === null) throw new InvalidArgumentError('It is an age (15m, 2h, 7d) or a time with a zone (2026-12-01T00:00:00Z).')
+  if (time === null)
+    throw new InvalidArgumentError('Expected a duration (15m, 2h, 7d) or a timestamp with a time zone (2026-12-01T00:00:00Z).')
   return time
 }
 
 function limit(text: string): number {
-  if (!/^0*[1-9]\d*$/.test(text) || Number(text) > rowsMax) throw new InvalidArgumentError(`It is a whole number from 1 to ${rowsMax}.`)
+  if (!/^0*[1-9]\d*$/.test(text) || Number(text) > rowsMax) throw new InvalidArgumentError(`Expected an integer from 1 to ${rowsMax}.`)
   return Number(text)
 }
 
 async function run({ api, terminal, show }: Session, options: SqlOptions, argument: string | undefined, { host }: Cli): Promise<void> {
   const statement = await readStatement(argument, options.file, terminal)
-  if (statement.trim() === '') throw usageError('there is no statement', 'Pass one: bayou sql "SELECT count(*) FROM orders"')
+  if (statement.trim() === '') throw usageError('no SQL statement was given', 'For example: bayou sql "SELECT count(*) FROM orders"')
   using _ = watchReader(terminal)
   const { signal } = terminal.closed
-  terminal.progress(() => 'Running the query; Ctrl-C ends it')
+  terminal.progress(() => 'Running the query; press Ctrl-C to cancel')
   let result: SqlResult
   try {
     result = await api.call('POST /sql', { sql: statement, since: options.since, limit: options.limit }, signal)
   } catch (error) {
     if (signal.aborted) return
     if (!(error instanceof ApiError && error.code === 'NO_SUCH_ROUTE')) throw error
-    throw new ApiError(error.status, error.code, 'this broker has no SQL', 'Upgrade it.')
+    throw new ApiError(error.status, error.code, 'this broker does not support SQL queries', 'Upgrade the broker.')
   }
   show(result, () => print(result, options, terminal))
   await terminal.flushed()
@@ -77,8 +84,8 @@ async function readStatement(argument: string | undefined, file: string | undefi
   if (argument !== undefined && argument !== '-') return argument.replace(/^\uFEFF/, '')
   const { stdin } = terminal.streams
   terminal.progress(null)
-  if (stdin.isTTY === true) terminal.note('Type a statement, then Enter and Ctrl-D.')
-  return await statementOf(stdin, 'the standard input')
+  if (stdin.isTTY === true) terminal.note('Type a statement, then press Enter and Ctrl-D.')
+  return await statementOf(stdin, 'standard input')
 }
 
 function print(result: SqlResult, { csv, spreadsheet }: SqlOptions, terminal: Terminal): void {
@@ -89,11 +96,13 @@ function print(result: SqlResult, { csv, spreadsheet }: SqlOptions, terminal: Te
   const isCut = printResult(terminal, result)
   const versions = result.tables.flatMap(({ name, version }) => (version === null ? [] : [`, ${name} at version ${version}`]))
   const summary = `${counted(result.rows.length, 'row')} in ${(result.elapsedMs / 1000).toFixed(2)} s${versions.join('')}.`
-  terminal.note(isCut ? `${summary} Long values are cut; --csv and --json print them whole.` : summary)
+  terminal.note(isCut ? `${summary} Long values are truncated; use --csv or --json to print them in full.` : summary)
 }
 
 function cutText(rows: number, most: number): string {
-  const cut = `the result is cut after ${counted(rows, 'row')}`
-  if (rows < most) return `${cut}, at the largest size of a result. Select fewer columns.`
-  return most < rowsMax ? `${cut}. --limit allows up to ${rowsMax}.` : `${cut}. For more, read the table through the Iceberg catalog.`
+  const cut = `the result was truncated after ${counted(rows, 'row')}`
+  if (rows < most) return `${cut}, because it reached the maximum result size. Select fewer columns.`
+  return most < rowsMax
+    ? `${cut}. Use --limit to get up to ${rowsMax} rows.`
+    : `${cut}. To get more rows, read the table through the Iceberg catalog.`
 }

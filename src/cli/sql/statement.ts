@@ -10,6 +10,6 @@ export async function statementOf(chunks: AsyncIterable<Buffer>, source: string)
   try {
     return (await readText(chunks, INPUT_BYTES_MAX)).replace(/\n$/, '')
   } catch (error) {
-    throw usageError(`${source} cannot be read: ${(error as Error).message}`)
+    throw usageError(`cannot read ${source}: ${(error as Error).message}`)
   }
 }

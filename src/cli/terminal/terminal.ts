@@ -170,7 +170,7 @@ export class Terminal {
     if (stdin.isTTY === true) return await this.#ask(prompt, true)
     this.progress(null)
     return await readFirstLine(stdin, SECRET_BYTES_MAX).catch((error: unknown) => {
-      throw usageError(`the password cannot be read from the standard input: ${(error as Error).message}`)
+      throw usageError(`cannot read the password from standard input: ${(error as Error).message}`)
     })
   }
 

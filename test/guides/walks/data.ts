@@ -10,7 +10,7 @@ export const walks: Walks = {
   async 'docs/OTHER-PROGRAMS.md'(reader) {
     await reader.sh(`bayou serve --store s3://bucket --attach-allow s3://lake\n${produce('orders', 'first-order')}`)
     await reader.run('python', writeClicks)
-    await reader.block('bayou attach', { prints: /are the records of the topic clicks/ })
+    await reader.block('bayou attach', { prints: /Attached the table .* as the topic clicks/ })
     await reader.sh(consume('clicks', 1), { prints: /^u1=.*"page":"\/home"/m })
 
     await reader.sh('curl -sS http://127.0.0.1:9644/v1/topics/orders/versions/latest', { soon: /"endOffsets":\[[0,]*1/ })
@@ -21,7 +21,7 @@ export const walks: Walks = {
 
   async 'docs/DISASTER-RECOVERY.md'(reader) {
     await reader.sh(`bayou serve --store s3://bucket/prod\n${produce('orders', 'first-order')}`)
-    await reader.block('backup create', { prints: /has 1 topic[^]*is whole/ })
+    await reader.block('backup create', { prints: /has 1 topic[^]*is intact/ })
     await reader.block('backup expire', { prints: /Deleted 0 backups/ })
     await reader.sh('bayou topics delete orders')
     await reader.block('topics undelete', { prints: /^orders [^]*^Undeleted the topic orders\.$/m })
