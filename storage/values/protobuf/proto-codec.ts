@@ -14,6 +14,7 @@ import type { RecordType } from '../layout/layout.ts'
 import { putVarint } from '../layout/wire-output.ts'
 import { listStep, mapStep, repetitionOf } from '../repeats.ts'
 import type { ColumnPath } from '../value-fields.ts'
+import { MapKeys } from './map-keys.ts'
 import { protoConversion } from './proto-declared.ts'
 import { Field, framed } from './proto-fields.ts'
 import type { FieldOptions } from './proto-fields.ts'
@@ -34,7 +35,7 @@ const orders: readonly ((a: Field, b: Field) => number)[] = [
   () => 0,
 ]
 
-/** Thrown when a field that is not repeated occurs again. */
+/** Thrown when a field that is not repeated, or a key of a map, occurs again. */
 const needsMerge = new Error('a field occurs again')
 
 type Value = Pick<FieldOptions, 'wire' | 'value'>
@@ -115,12 +116,28 @@ class ProtoCodec implements Codec {
     if (typeof type === 'string' || (type[0] !== 'array' && type[0] !== 'map'))
       return this.#field({ ...options, ...this.#value(type, path, group) })
     if (type[0] === 'array') return this.#field({ ...options, repetition, ...this.#value(type[1], [...path, listStep, 'element'], group) })
+    return this.#field({ ...options, repetition, ...this.#framed(this.#entry(type[1], type[2], [...path, mapStep], repetition), null) })
+  }
+
+  /** Returns the part for an entry of a map. All entries but the first have the repetition level `further`. */
+  #entry(keyType: ColumnType, valueType: ColumnType, path: ColumnPath, further: number): Part {
+    const { input } = this.#site
+    const keys = new MapKeys(input)
     // The libraries write the key and the value of an entry even if they are zero.
-    const entry = (['key', 'value'] as const).map((step, index) => {
-      const value = this.#value(index === 0 ? type[1] : type[2], [...path, mapStep, step], null)
-      return this.#field({ number: index + 1, mode: 'implicit', depth: path.length + 2, ...value }, true)
-    })
-    return this.#field({ ...options, repetition, ...this.#framed(this.#message(entry), null) })
+    const fieldOf = (number: number, value: Value): Field =>
+      this.#field({ number, mode: 'implicit', depth: path.length + 1, ...value }, true)
+    const key = this.#value(keyType, [...path, 'key'], null)
+    const readKey = key.value.read
+    const read: Part['read'] = (row, repetition) => {
+      const start = input.at
+      readKey(row, repetition)
+      if (repetition !== further) keys.clear()
+      if (!keys.add(start)) throw needsMerge
+    }
+    return this.#message([
+      fieldOf(1, { ...key, value: { ...key.value, read } }),
+      fieldOf(2, this.#value(valueType, [...path, 'value'], null)),
+    ])
   }
 
   #field(options: FieldOptions, writesZero = false): Field {

@@ -149,7 +149,7 @@ export class Field {
 }
 
 /** In every wire type, the zero is the one value whose bytes are all 0. */
-function isZero(bytes: Uint8Array, start: number, end: number): boolean {
+export function isZero(bytes: Uint8Array, start: number, end: number): boolean {
   for (let at = start; at < end; at++) if (bytes[at] !== 0) return false
   return true
 }

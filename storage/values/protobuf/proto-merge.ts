@@ -1,6 +1,6 @@
 /**
- * Protobuf allows a field to occur again: the last value counts, messages are merged, and a member of a oneof replaces the others. That is
- * rare, so such a message is first rewritten to one in which it does not happen.
+ * Protobuf allows a field to occur again: the last value counts, messages are merged, a member of a oneof replaces the others, and an
+ * entry of a map replaces an earlier one with its key. That is rare, so such a message is first rewritten to one in which it does not happen.
  */
 import type { Layout, RecordType } from '../layout/layout.ts'
 import type { WireInput } from '../layout/wire-input.ts'
@@ -45,8 +45,8 @@ function merge(input: WireInput, layout: Layout, outer: Occurrence, out: Printed
 function occurrencesOf(input: WireInput, layout: Layout, { message, ranges }: Occurrence): Occurrence[] {
   const { byNumber } = fieldsOf(layout, message!)
   const repeated: Occurrence[] = []
-  /** The fields that are not repeated, by field number, or for a oneof by the bitwise complement of its index. */
-  const single = new Map<number, Occurrence>()
+  /** The fields that are not repeated, by field number, or for a oneof by the bitwise complement of its index. Also the entries of maps. */
+  const single = new Map<number | string, Occurrence>()
   for (const [start, end] of ranges) {
     for (input.at = start, input.end = end; input.at < end; input.end = end) {
       // Each occurrence allocates objects, unlike an entry of a column, so it counts as several items.
@@ -57,12 +57,26 @@ function occurrencesOf(input: WireInput, layout: Layout, { message, ranges }: Oc
       const inner = isKnown && field.type[0] === 'record' ? (field.type as RecordType) : null
       const range = rangeOf(input, tag, inner !== null)
       const key = field?.oneof === undefined ? tag >>> 3 : ~field.oneof
-      if (!isKnown || field.isRepeated) repeated.push({ tag, message: inner, ranges: [range] })
+      if (isKnown && field.isMap) single.set(`${key} ${keyIn(input, layout, inner!, range)}`, { tag, message: inner, ranges: [range] })
+      else if (!isKnown || field.isRepeated) repeated.push({ tag, message: inner, ranges: [range] })
       else if (inner !== null && single.get(key)?.tag === tag) single.get(key)!.ranges.push(range)
       else single.set(key, { tag, message: inner, ranges: [range] })
     }
   }
   return [...single.values(), ...repeated]
+}
+
+/** Returns the bytes of the key in the entry of a map, as a text. It is empty for the key zero, which may be absent. */
+function keyIn(input: WireInput, layout: Layout, entry: RecordType, [start, end]: [number, number]): string {
+  const [{ at: after, bytes }, keyTag] = [input, 8 | fieldsOf(layout, entry).byNumber.get(1)!.wire]
+  let key = bytes.subarray(0, 0)
+  for (input.at = start, input.end = end; input.at < end;) {
+    const tag = readTag(input)
+    const range = rangeOf(input, tag, false)
+    if (tag === keyTag) key = bytes.subarray(...range)
+  }
+  input.at = after
+  return key.some(byte => byte !== 0) ? Buffer.from(key).toString('latin1') : ''
 }
 
 function rangeOf(input: WireInput, tag: number, isMessage: boolean): [number, number] {

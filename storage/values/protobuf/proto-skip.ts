@@ -56,6 +56,7 @@ export interface WireField {
   /** The field's type; for a repeated field, that of one element. */
   readonly type: InlineType
   readonly isRepeated: boolean
+  readonly isMap: boolean
   readonly isRequired: boolean
   readonly oneof: number | undefined
 }
@@ -104,6 +105,7 @@ function wireField(layout: Layout, [, reference, , mode, oneof]: LayoutField): W
     wire: mode === 'group' ? wire.group : wireOf(typeof type === 'string' ? type : type[0]),
     type: type === 'timestamp' ? timestamp : isProtoDeclared(type) || type[0] === 'decimal' ? anyMessage : type,
     isRepeated: type !== outer,
+    isMap: outer[0] === 'map',
     isRequired: mode === 'required',
     oneof,
   }

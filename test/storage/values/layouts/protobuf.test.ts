@@ -75,6 +75,19 @@ describe('Protobuf columns', () => {
     assert.deepEqual(read('1a01ff 1a0161'), ['encoding', { a: '0', x: 'a' }])
   })
 
+  it('have the last value of a repeated key of a map, and leave other maps in their columns', () => {
+    const read = readerOf(proto3('message M { map<string, int32> m = 1; repeated N all = 2; } message N { map<int32, int32> m = 1; }'))
+    const entries = (...pairs: string[][]) => pairs.map(([key, value]) => ({ key, value }))
+    const [a1, b3, a2] = ['0a050a01611001', '0a050a01621003', '0a050a01611002']
+    assert.deepEqual(read(a1 + b3 + a2), ['encoding', { m: entries(['a', '2'], ['b', '3']), all: [] }])
+    assert.deepEqual(read('0a021001 0a040a001002'), ['encoding', { m: entries(['', '2']), all: [] }])
+    assert.deepEqual(read(`${a1} 12060a0408011001 12060a0408011002`)[0], null)
+    const many = Array.from({ length: 100 }, (_, key) => `0a050a01${hex(Uint8Array.of(key + 1))}1001`).join('')
+    assert.equal(read(many)[0], null)
+    const [reason, { m }] = read(many + a2)
+    assert.deepEqual([reason, m.length, m[0x60]], ['encoding', 100, { key: 'a', value: '2' }])
+  })
+
   it('print the orders and the choices of each writer', () => {
     const rows = new Rows()
     const read = readerOf(proto3('message M { int32 c = 3; oneof o { int32 a = 1; } int32 b = 2; repeated int32 all = 4; }'), rows)
