@@ -79,3 +79,51 @@ test('keys of tombstones and ids in headers follow a rename', () =>
     }
     assert.deepEqual([scene.types, await scene.column('keyFields.uid')], [{ 'keyFields.uid': 'long' }, [0n, 0n, 1n, 1n]])
   }))
+
+const typeOf = (name: string, ...fields: object[]) => ({ type: 'record', name, fields })
+const [paid, refunded] = [typeOf('Paid', field('amount', 'long')), typeOf('Refunded', field('reason', 'string'))]
+
+test('old rows keep their column when a union of one type gains another', () =>
+  Scene.run({ values: auto }, async scene => {
+    await scene.flush((await scene.schema([field('event', [paid])]))({ event: { amount: 30 } }))
+    await scene.flush((await scene.schema([field('event', [paid, refunded])]))({ event: { Paid: { amount: 5 } } }))
+    assert.deepEqual(scene.types, { 'event.Paid.amount': 'long', 'event.Refunded.reason': 'string' })
+    assert.deepEqual(await scene.column('event.Paid.amount'), [30n, 5n])
+  }))
+
+test('old rows move to the plain column when a union becomes one type', () =>
+  Scene.run({ values: auto }, async scene => {
+    const first = await scene.schema([field('n', ['int', 'long']), field('event', [paid])])
+    await scene.flush(first({ n: { int: 1 }, event: { amount: 10 } }), first({ n: { long: 2 }, event: { amount: 20 } }))
+    await scene.flush((await scene.schema([field('n', 'long'), field('event', ['null', paid])]))({ n: 3, event: { amount: 30 } }))
+    assert.deepEqual(scene.types, { n: 'long', 'event.amount': 'long' })
+    assert.deepEqual(await scene.column('n'), [1n, 2n, 3n])
+    assert.deepEqual(await scene.column('event.amount'), [10n, 20n, 30n])
+  }))
+
+for (const [type, value, old] of [
+  ['long', 7, 7n],
+  [['null', 'long'], null, null],
+] as const)
+  test(`old rows keep their column when an empty record gets a field with the default ${value}`, () =>
+    Scene.run({ values: auto }, async scene => {
+      await scene.flush((await scene.schema([field('placed', typeOf('Placed'))]))({ placed: {} }))
+      const second = await scene.schema([field('placed', typeOf('Placed', field('till', type, { default: value })))])
+      await scene.flush(second({ placed: { till: 1 } }))
+      assert.deepEqual(scene.types, { 'placed.till': 'long' })
+      assert.deepEqual(await scene.column('placed.till'), [old, 1n])
+    }))
+
+test('old rows keep their column when an empty message gets a field with presence', () =>
+  Scene.run({ values: auto }, async scene => {
+    for (const [fields, placed] of [
+      ['', [10, 0]],
+      ['optional int64 till = 1;', [10, 2, 8, 1]],
+    ] as const) {
+      const text = `syntax = "proto3"; message Order { Placed placed = 1; } message Placed { ${fields} }`
+      const { schema } = await scene.registry.register('orders-value', { type: 'PROTOBUF', text, references: [] })
+      await scene.flush(framed(schema.id, [0], placed))
+    }
+    assert.deepEqual(scene.types, { 'placed.till': 'long' })
+    assert.deepEqual(await scene.column('placed.till'), [null, 1n])
+  }))

@@ -22,10 +22,13 @@ const field = (number: number, content: Buffer) => {
   return Buffer.concat([Buffer.of(8 * number + 2, ...length), content])
 }
 
-/** For the seeds 0 to 11, the start of the SHA-256 of what `outputOf` returns with the `in-process.ts` of release 0.8.0. */
+/**
+ * For the seeds 0 to 11, the start of the SHA-256 of what `outputOf` returns with the `in-process.ts` of release 0.8.0, after two
+ * corrections: a union of one type follows a promotion, and a merged Protobuf message has each key of a map once.
+ */
 const digests = [
-  [avroCase, '79464683 896f9460 59dfb48d 34a87476 adfed4c8 ded0e953 41627f37 9f3468dd 881d6560 004e921d c10b0782 b84420fa'],
-  [protobufCase, 'f7105730 80284adb 80bf678b 70db1e4e 4485d890 1af3407a 8687600c 24b3c53c 05b5501c 31722c66 1f00998e 1321734f'],
+  [avroCase, '79464683 896f9460 59dfb48d 7e90ab4e adfed4c8 ded0e953 41627f37 9f3468dd 881d6560 004e921d c10b0782 b84420fa'],
+  [protobufCase, 'a864d66f d5ebdd6d 736f4b29 42018f37 fb94fab1 1af3407a db131f11 5a16d0b9 e674f858 31722c66 1f00998e 1321734f'],
   [connectCase, '604b0664 fd052e03 a062a775 8395dd5e 7e3f426a 97db9be3 1c38d812 75c5d030 fd767c58 aeafe8a9 ba863d1f daeb90a0'],
 ]
 

@@ -1,13 +1,15 @@
 /**
- * Looks up the schemas of the records in one source topic of a derived topic. Each record is read with its writer's schema, under
- * the field names that were the newest when the query was set (ADR 146). A *step* is one run of the query over some records.
+ * Looks up the schemas of the records in one source topic of a derived topic. Each record is resolved against the schema that was
+ * the newest when the query was set (ADR 213). A *step* is one run of the query over some records.
  */
 import { foreignRefs } from '../../../storage/flush/topic-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SizedSchema } from '../../../storage/schemas/schema-layouts.ts'
 import { schemaKey } from '../../../storage/values/auto/marks.ts'
-import { withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
+import { simpleName } from '../../../storage/values/auto/matching.ts'
+import { versionIn, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
+import { allMessages } from '../../../storage/values/layout/layout.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueOptions } from '../../../storage/values/value-encoder.ts'
@@ -15,7 +17,6 @@ import { formatsOf } from '../../topics/topic-log-config.ts'
 import type { Config } from '../../config/settings.ts'
 import { SCHEMA_COLUMNS_MAX } from './calls.ts'
 import type { SourcePlan } from './plan.ts'
-import { commonRoots, withQueryNames } from './query-names.ts'
 
 /** If more schemas than this are cached, the cache is cleared before the next step. */
 const KEPT_MAX = 256
@@ -81,12 +82,12 @@ export class SourceSchemas {
     this.#foreign = await foreignRefs(this.#layouts, this.#config.subject, this.#latest, [...this.#found])
   }
 
-  /** A writer that is older than the query's schema also gets the defaults of the fields that were added since, as it does in a table. */
   #readerOf(writer: Layout, id = Infinity): Layout {
-    const known = this.#known?.find(({ layout }) => commonRoots(writer, layout).length > 0)
+    const all = this.#known ?? []
+    const known = all.find(({ layout }) => versionIn(layout, writer) !== null) ?? all.find(({ layout }) => shareMessage(layout, writer))
     if (known === undefined) return writer
     const isOlder = id <= known.id || this.#plan.schemaIds.includes(id)
-    return isOlder ? forOlderWriter(writer, known.layout) : withQueryNames(writer, known.layout)
+    return { ...known.layout, queried: isOlder ? 'older' : 'newer' }
   }
 }
 
@@ -101,18 +102,10 @@ function answered(found: SizedSchema): SizedSchema {
   return found
 }
 
-/**
- * Returns the reader's layout without the default symbols of its enums, which would replace those of the writer. It also gets the writer's
- * aliases, because a later version has a lower id if another subject has registered it first.
- */
-function forOlderWriter(writer: Layout, reader: Layout): Layout {
-  const renames = Object.entries(writer.aliases ?? {}).map(([key, earlier]) => [key.slice(key.indexOf(' ') + 1), earlier] as const)
-  const aliases = { ...reader.aliases }
-  for (const [index, type] of reader.types.entries()) {
-    for (const [name] of type[0] === 'record' ? type[1] : []) {
-      const later = renames.flatMap(([other, earlier]) => (earlier.includes(name) ? [other] : []))
-      if (later.length > 0) aliases[`${index} ${name}`] = [...(aliases[`${index} ${name}`] ?? []), ...later]
-    }
-  }
-  return { ...reader, aliases, ...(reader.named && { named: reader.named.map(({ fallback: _fallback, ...type }) => type) }) }
+/** Any message of a Protobuf file can be the root of a value. */
+function shareMessage(a: Layout, b: Layout): boolean {
+  const namesIn = ({ messages = [] }: Layout): string[] =>
+    allMessages(messages).flatMap(({ name, type }) => (type === null ? [] : simpleName(name)))
+  const names = new Set(namesIn(a))
+  return namesIn(b).some(name => names.has(name))
 }

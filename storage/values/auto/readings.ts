@@ -10,7 +10,8 @@ import type { ValueSchema } from '../schema-growth.ts'
 import type { SchemaRef } from '../schema/schema-ids.ts'
 import { schemaKey, shortHash } from './marks.ts'
 import type { RecordPart } from './marks.ts'
-import { isNamedAlike, resolve } from './resolution.ts'
+import { areVersions, simpleName } from './matching.ts'
+import { resolve } from './resolution.ts'
 
 export interface Reading {
   /** The newest version of the schema, whose fields get their columns first. */
@@ -35,7 +36,8 @@ export function readingOf(part: RecordPart, ref: SchemaRef, writer: Layout, newe
   const reader = (found && versionIn(withDeclaredTypes(found), writer)) ?? writer
   const layout = resolve(writer, reader)
   const message = writer.format === 'protobuf' ? (writer.root as number) : undefined
-  return { reader, layout, key: schemaKey(part, ref, message), hash: shortHash(layout) }
+  // A writer that is newer than a query keeps the order and the set of its own fields.
+  return { reader: reader.queried === 'newer' ? layout : reader, layout, key: schemaKey(part, ref, message), hash: shortHash(layout) }
 }
 
 /** Returns the type in `newer` that is a version of the root of `writer`. Returns null if there is none, as with a different event type. */
@@ -43,10 +45,10 @@ export function versionIn(newer: Layout, writer: Layout): Layout | null {
   if (newer.format !== writer.format) return null
   if (newer.format === 'protobuf') {
     const name = nameOf(writer)!
-    return messageLayout(newer, name) ?? messageLayout(newer, name.slice(name.lastIndexOf('.') + 1))
+    return messageLayout(newer, name) ?? messageLayout(newer, simpleName(name))
   }
   if (typeof writer.root === 'number' && typeof newer.root === 'number')
-    return isNamedAlike(writer, writer.root, newer, newer.root) ? newer : null
+    return areVersions(writer, writer.root, newer, newer.root) ? newer : null
   return newer
 }
 

@@ -4,15 +4,19 @@
  * that the reader lacks stay, because the bytes are printed from the columns. A type that the reader has only widened stays too: its values
  * go into the wider column (`wider-types.ts`).
  *
+ * The reader can also be the schema of a derived topic's query (`Layout.queried`, ADR 213). No value is then invented or rounded: an unknown
+ * symbol keeps its name, and a newer writer keeps its numbers, and gets no defaults for the fields that it has removed.
+ *
  * Sources: Avro specification 1.12, "Schema Resolution" and "Aliases"; protobuf.dev, "Updating A Message Type".
  */
 import { avroDefault } from '../avro/avro-defaults.ts'
 import { avroBaseOf } from '../layout/avro-base.ts'
-import { resolved } from '../layout/layout.ts'
+import { isGroup, nullBranchOf, resolved, rootGroupOf } from '../layout/layout.ts'
 import type { EnumType, FilledField, InlineType, Layout, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
 import { leafTypeOf } from '../layout/leaf-types.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
-import { wireOf } from '../protobuf/proto-skip.ts'
+import { wire as wireTypes, wireOf } from '../protobuf/proto-skip.ts'
+import { branchesOf, hasValue, kindOf, matchBranches, matchFields } from './matching.ts'
 
 /** One type can be paired with many types of the other schema. Beyond this many pairs, the writer's types stay as they are. */
 const pairsMax = 20_000
@@ -30,6 +34,7 @@ type Named = RecordType | EnumType
 class Resolver {
   readonly #writer: Layout
   readonly #reader: Layout
+  readonly #isWriterNewer: boolean
   readonly #types: Named[] = []
   readonly #filled: Record<number, readonly FilledField[]> = {}
   readonly #indexes = new Map<string, number>()
@@ -39,12 +44,18 @@ class Resolver {
   constructor(writer: Layout, reader: Layout) {
     this.#writer = writer
     this.#reader = reader
+    this.#isWriterNewer = reader.queried === 'newer'
   }
 
   layout(): Layout {
-    const root = this.#type(this.#writer.root, this.#reader.root)
+    const [writer, reader] = [this.#writer, this.#reader]
+    const root = this.#type(writer.root, reader.root)
     for (const make of this.#work) make()
-    return { format: this.#writer.format, root, types: this.#types, filled: this.#filled }
+    const { queried } = reader
+    const layout = { format: writer.format, root, types: this.#types, filled: this.#filled, ...(queried && { queried }) }
+    // The records in which branches were wrapped must not pass for top-level fields.
+    const isValue = !hasRootFields(writer) && !hasRootFields(reader) && hasRootFields(layout)
+    return isValue ? { ...layout, root: ['record', [['value', root]]] } : layout
   }
 
   /** Copies a type of one schema into the result unchanged. */
@@ -82,123 +93,131 @@ class Resolver {
       if (from[0] === 'enum' && to[0] === 'enum') return this.#indexOf(pair, () => this.#enum(from, to, read as number))
       if (from[0] === 'record' && to[0] === 'record') {
         const isAvro = this.#writer.format === 'avro'
-        return this.#indexOf(pair, index => ['record', isAvro ? this.#record(from, read as number, index) : this.#message(from, to)])
+        return this.#indexOf(pair, index => [
+          'record',
+          isAvro ? this.#record(written as number, read as number, index) : this.#message(from, to),
+        ])
       }
     }
-    const isReinterpreted = this.#writer.format === 'avro' ? readsAvroAs(from, to) : readsProtobufAs(from, to)
+    const isReinterpreted =
+      this.#writer.format === 'avro' ? readsAvroAs(from, to) : readsProtobufAs(from, to) && (!this.#isWriterNewer || keepsValues(from, to))
     return isReinterpreted ? this.#copy(read, this.#reader) : this.#copy(written, this.#writer)
   }
 
   #enum([, symbols, numbers]: EnumType, [, known, knownNumbers]: EnumType, read: number): EnumType {
-    if (numbers !== undefined) return ['enum', symbols.map((symbol, i) => known[knownNumbers!.indexOf(numbers[i]!)] ?? symbol), numbers]
-    const fallback = this.#reader.named?.[read]?.fallback
+    if (numbers !== undefined) {
+      const matches = numbers.map(number => known[knownNumbers!.indexOf(number)])
+      const taken = new Set(matches)
+      // A symbol whose name now stands for another number is shown as its own number, like any unknown one.
+      return ['enum', symbols.map((symbol, i) => matches[i] ?? (taken.has(symbol) ? String(numbers[i]) : symbol)), numbers]
+    }
+    const fallback = this.#reader.queried === undefined ? this.#reader.named?.[read]?.fallback : undefined
     const knownSet = new Set(known)
     return ['enum', symbols.map(symbol => (knownSet.has(symbol) ? symbol : (fallback ?? symbol)))]
   }
 
   // ---- Avro -------------------------------------------------------------------------------------------------------------------
 
-  #record([, written]: RecordType, read: number, index: number): LayoutField[] {
-    const reader = this.#reader
-    const [, fields] = reader.types[read] as RecordType
-    const names = new Set(written.map(([name]) => name))
-    const byWritten = new Map<string, LayoutField>()
-    // An alias renames the writer's field, so it takes precedence over a reader's field that now has the old name.
-    for (const field of fields.filter(([name]) => !names.has(name))) {
-      const alias = reader.aliases?.[`${read} ${field[0]}`]?.find(other => names.has(other) && !byWritten.has(other))
-      if (alias !== undefined) byWritten.set(alias, field)
-    }
-    for (const field of fields) if (names.has(field[0]) && !byWritten.has(field[0])) byWritten.set(field[0], field)
-    const matched = new Set(byWritten.values())
-    const filled: FilledField[] = []
-    for (const [name, type] of fields.filter(field => !matched.has(field))) {
+  #record(written: number, read: number, index: number): LayoutField[] {
+    const [writer, reader] = [this.#writer, this.#reader]
+    const [[, own], [, fields]] = [writer.types[written] as RecordType, reader.types[read] as RecordType]
+    const matches = matchFields(writer, written, reader, read)
+    const matched = new Set(matches.values())
+    const lacking = fields.filter(field => !matched.has(field))
+    const filled = (this.#isWriterNewer ? [] : lacking).flatMap(([name, type]): FilledField[] => {
       const text = reader.defaults?.[`${read} ${name}`]
       const bytes = text === undefined ? null : avroDefault(reader, type, text)
-      if (bytes !== null) filled.push([name, this.#copy(type, reader), Buffer.from(bytes).toString('hex')])
+      return bytes === null ? [] : [[name, this.#copy(type, reader), Buffer.from(bytes).toString('hex')]]
+    })
+    // An empty record would be BINARY. It gets one of the reader's fields as NULL, so that it shares the reader's struct.
+    const first = filled.length === 0 && !own.some(hasValue) ? lacking.find(hasValue) : undefined
+    if (first !== undefined) {
+      const branches = branchesOf(first[1], reader).filter(hasValue)
+      const type = isStruct(first[1], reader) ? first[1] : branches[0]![1]
+      filled.push([first[0], ['union', [nullBranch, [first[0], this.#copy(type, reader)]]], '00'])
     }
     if (filled.length > 0) this.#filled[index] = filled
-    return written.map(([name, type]) => {
-      const field = byWritten.get(name)
-      return field === undefined ? [name, this.#copy(type, this.#writer)] : [field[0], this.#type(type, field[1])]
+    return own.map(field => {
+      const [[name, type], match] = [field, matches.get(field)]
+      return match === undefined ? [name, this.#copy(type, writer)] : [match[0], this.#type(type, match[1])]
     })
   }
 
-  /** Resolves two types of which at least one is a union. A union of several types besides null is a struct with a field for each. */
+  /** Resolves two types of which at least one is a union, and gives the result the reader's form: a struct with a field for each branch, or not. */
   #union(written: LayoutType, read: LayoutType): LayoutType {
-    const [from, to] = [branchesOf(written, this.#writer), branchesOf(read, this.#reader)]
-    const hasValue = ([, type]: LayoutField): boolean => type !== 'null'
-    const isStruct = to.filter(hasValue).length > 1 || isRootUnion(to, this.#reader)
-    const wasStruct = from.filter(hasValue).length > 1 || isRootUnion(from, this.#writer)
-    const taken = new Set<LayoutField>()
+    const [writer, reader] = [this.#writer, this.#reader]
+    const [from, to] = [branchesOf(written, writer), branchesOf(read, reader).filter(hasValue)]
+    const [values, wasStruct, isRoot] = [from.filter(hasValue), isStruct(written, writer), isRootUnion(written, writer)]
+    const toStruct = isStruct(read, reader)
+    const isPlain = !toStruct && !isRoot && values.length === 1 && to.length === 1
+    const matches = isPlain ? new Map([[values[0]!, to[0]!]]) : matchBranches(writer, values, reader, to)
     const branches = from.map((branch): LayoutField => {
-      const match = hasValue(branch) ? this.#matchOf(branch, to.filter(hasValue), from, isStruct) : undefined
-      if (match === undefined || taken.has(match)) return [branch[0], this.#copy(branch[1], this.#writer)]
-      taken.add(match)
+      const match = matches.get(branch)
+      if (match === undefined) return [branch[0], this.#copy(branch[1], writer)]
       const type = this.#type(branch[1], match[1])
-      // A record adds no bytes to the encoding, so the value can be wrapped in one to get the reader's struct.
-      return isStruct && !wasStruct ? [branch[0], ['record', [[match[0], type]]]] : [isStruct ? match[0] : branch[0], type]
+      return toStruct && !wasStruct ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
     })
-    return kindOf(resolved(written, this.#writer)) === 'union' ? ['union', branches] : branches[0]![1]
-  }
-
-  /** The reader's branch for a branch of the writer: that of the same name, or else the first one to which it can be promoted. */
-  #matchOf(
-    [name, type]: LayoutField,
-    candidates: readonly LayoutField[],
-    siblings: readonly LayoutField[],
-    isStruct: boolean,
-  ): LayoutField | undefined {
-    if (!isStruct && siblings.filter(branch => branch[1] !== 'null').length === 1) return candidates[0]
-    const same = candidates.find(([other]) => other === name)
-    if (same !== undefined) return same
-    const free = candidates.filter(([other]) => !siblings.some(sibling => sibling[0] === other))
-    if (typeof type === 'number')
-      return free.find(([, other]) => typeof other === 'number' && isNamedAlike(this.#writer, type, this.#reader, other))
-    const kind = kindOf(avroBaseOf(resolved(type, this.#writer)))
-    const kinds = free.map(([, other]) => kindOf(avroBaseOf(resolved(other, this.#reader))))
-    return free[kinds.indexOf(kind)] ?? free[kinds.findIndex(other => promotions[kind]?.includes(other) === true)]
+    if (kindOf(resolved(written, writer)) !== 'union') return branches[0]![1]
+    const main = from.indexOf([...matches.keys()][0]!)
+    const mergedAs = (typeOf: (branch: LayoutField, at: number) => LayoutType, unresolved: number[]): LayoutType => [
+      'union',
+      branches.map((branch, at) => (hasValue(branch) ? [branch[0], typeOf(branch, at)] : branch)),
+      { main, unresolved },
+    ]
+    if (toStruct) return new Set(matches.values()).size < matches.size ? mergedAs(wrapped, []) : ['union', branches]
+    // A branch that is added at the end changes no bytes, and makes the union one of null and a type.
+    if (from.length === 1 && to.length === 1 && !isRoot)
+      return ['union', [...branches, values.length === 1 ? nullBranch : [to[0]![0], this.#copy(to[0]![1], reader)]]]
+    const isRecord = main >= 0 && isGroup(resolved(from[main]![1], writer))
+    if (!wasStruct || main < 0 || (isRoot && !isRecord)) return ['union', branches]
+    // In a table, a branch that the reader lacks keeps its field in the struct. So does another type of event at the top level.
+    const staysField = isRecord && (isRoot || reader.queried === undefined)
+    const unresolved = staysField ? [] : [...from.keys()].filter(at => hasValue(from[at]!) && !matches.has(from[at]!))
+    return mergedAs((branch, at) => (matches.has(from[at]!) ? branch[1] : wrapped(branch)), unresolved)
   }
 
   // ---- Protobuf ---------------------------------------------------------------------------------------------------------------
 
   #message([, written]: RecordType, [, fields]: RecordType): LayoutField[] {
     const byNumber = new Map(fields.map(field => [field[2], field]))
-    const names = new Set(fields.map(([name]) => name))
-    const numbers = new Set(written.map(field => field[2]))
-    const kept = written.map((field): LayoutField => {
-      const [name, type, ...wire] = field
-      const read = byNumber.get(wire[0])
-      const matched = read === undefined ? null : this.#field(field, read)
-      return matched ?? [names.has(name) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer), ...wire]
-    })
+    const matches = written.map(field => (byNumber.has(field[2]) ? this.#field(field, byNumber.get(field[2])!) : null))
+    // A query follows a field that a newer writer has given another number, unless the old number is still in use.
+    const names = new Set((this.#isWriterNewer ? matches : fields).map(field => field?.[0]))
+    const kept = written.map(
+      ([name, type, ...wire], at): LayoutField =>
+        matches[at] ?? [names.has(name) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer), ...wire],
+    )
     // Add the reader's new fields that are zero or empty when absent. Other new fields are NULL, like any column that a row lacks.
-    const added = fields.filter(([, type, number, mode]) => !numbers.has(number) && (mode === 'implicit' || isRepeated(type)))
+    const numbers = new Set(written.map(field => field[2]))
+    const lacking = this.#isWriterNewer ? [] : fields.filter(field => !numbers.has(field[2]))
+    const added = lacking.filter(([, type, , mode]) => mode === 'implicit' || isRepeated(type))
+    // An empty message would be BINARY. It gets one of the reader's fields as NULL, so that it shares the reader's struct.
+    const first = kept.length + added.length === 0 ? (fields.find(([, type]) => !isRepeated(type)) ?? fields[0]) : undefined
+    if (first !== undefined) added.push([first[0], first[1], first[2]!, first[3] === 'group' ? 'group' : 'optional'])
     return [...kept, ...added.map(([name, type, number, mode]): LayoutField => [name, this.#copy(type, this.#reader), number!, mode!])]
   }
 
   /** Returns null if the reader would treat the field as unknown. */
   #field([, from, number, mode, oneof]: LayoutField, [name, to, , readMode]: LayoutField): LayoutField | null {
     const [fromItem, toItem] = [itemOf(from), itemOf(to)]
-    const wires = [resolved(fromItem, this.#writer), resolved(toItem, this.#reader)].map(type => wireOf(kindOf(type)))
-    if (wires[0] !== wires[1] || (mode === 'group') !== (readMode === 'group') || (mode === 'packed' && to === toItem)) return null
+    const kinds = [kindOf(resolved(fromItem, this.#writer)), kindOf(resolved(toItem, this.#reader))] as const
+    if (wireOf(kinds[0]) !== wireOf(kinds[1]) || (mode === 'group') !== (readMode === 'group') || (mode === 'packed' && to === toItem))
+      return null
+    if ((kinds[0] === 'map') !== (kinds[1] === 'map')) return [name, this.#copy(from, this.#writer), number!, mode!]
     const item = this.#type(fromItem, toItem)
     if (to !== toItem) return [name, ['array', item], number!, from === fromItem && mode !== 'group' ? 'optional' : mode!]
-    const used = readMode === 'required' && mode !== 'required' ? 'optional' : readMode!
+    // A newer writer's zero must not become NULL, and its message has no zero.
+    const keepsMode = this.#isWriterNewer && (mode === 'implicit' || (readMode === 'implicit' && isMessage(kinds[0])))
+    const used = keepsMode ? mode! : readMode === 'required' && mode !== 'required' ? 'optional' : readMode!
     return oneof === undefined || used === 'implicit' ? [name, item, number!, used] : [name, item, number!, used, oneof]
   }
 }
 
-/** The types to which Avro promotes a type. */
-const promotions: Readonly<Record<string, readonly string[]>> = {
-  int: ['long', 'float', 'double'],
-  long: ['float', 'double'],
-  float: ['double'],
-  string: ['bytes'],
-  bytes: ['string'],
-}
+const nullBranch: LayoutField = ['null', 'null']
 
-function kindOf(type: InlineType): string {
-  return typeof type === 'string' ? type : type[0]
+/** A record adds no bytes to the encoding, so a branch can be wrapped in one to become a field of a struct. */
+function wrapped(branch: LayoutField): RecordType {
+  return ['record', [branch]]
 }
 
 function isRepeated(type: LayoutType): boolean {
@@ -209,27 +228,18 @@ function itemOf(type: LayoutType): LayoutType {
   return typeof type === 'object' && type[0] === 'array' ? type[1] : type
 }
 
-/** Returns the branches of a union. Any other type counts as a union with a single branch. */
-function branchesOf(reference: LayoutType, layout: Layout): readonly LayoutField[] {
-  const type = resolved(reference, layout)
-  if (typeof type !== 'string' && type[0] === 'union') return type[1]
-  const name = typeof reference === 'number' ? layout.named?.[reference]?.name : undefined
-  return [[name === undefined ? kindOf(avroBaseOf(type)) : simpleName(name), reference]]
+function hasRootFields(layout: Layout): boolean {
+  return rootGroupOf(layout) === resolved(layout.root, layout)
 }
 
-/** Whether these are the branches of a top-level union. It has a column for each branch, even if it has only one besides null. */
-function isRootUnion(branches: readonly LayoutField[], layout: Layout): boolean {
-  return typeof layout.root === 'object' && layout.root[1] === branches
+/** Whether a type is a top-level union with records. It has a column for each branch, even if it has only one besides null. */
+function isRootUnion(type: LayoutType, layout: Layout): boolean {
+  return typeof type === 'object' && type === rootGroupOf(layout)
 }
 
-function simpleName(name: string): string {
-  return name.slice(name.lastIndexOf('.') + 1)
-}
-
-/** Whether a named type of Avro is a version of another one. Namespaces do not count. */
-export function isNamedAlike(writer: Layout, written: number, reader: Layout, read: number): boolean {
-  const [from, to] = [writer.named?.[written], reader.named?.[read]]
-  return from !== undefined && to !== undefined && [to.name, ...(to.aliases ?? [])].some(name => simpleName(name) === simpleName(from.name))
+/** Whether a type is a union whose column is a struct with a field for each branch. */
+function isStruct(type: LayoutType, layout: Layout): boolean {
+  return typeof type === 'object' && type[0] === 'union' && (nullBranchOf(type) < 0 || isRootUnion(type, layout))
 }
 
 /**
@@ -253,4 +263,15 @@ function readsProtobufAs(from: InlineType, to: InlineType): boolean {
   const isLeaf = (type: InlineType): boolean => !['record', 'map'].includes(kindOf(type))
   if (kindOf(from) === 'map' || kindOf(to) === 'map') return false
   return !isLeaf(from) || !isLeaf(to) || leafTypeOf(from as LeafKind) !== leafTypeOf(to as LeafKind)
+}
+
+function isMessage(kind: string): boolean {
+  return wireOf(kind) === wireTypes.length && kind !== 'string' && kind !== 'bytes'
+}
+
+/** Whether the reader's Protobuf type can show every value of the writer's: a text as bytes, a symbol or a boolean as a number, or the reverse. */
+function keepsValues(from: InlineType, to: InlineType): boolean {
+  const kinds = [kindOf(from), kindOf(to)] as const
+  if (wireOf(kinds[0]) === wireTypes.length) return !kinds.some(isMessage)
+  return kinds[1] !== 'boolean' && (kinds.includes('enum') || kinds[0] === 'boolean')
 }

@@ -80,6 +80,8 @@ class AvroCodec implements Codec {
         return nullable(site, type[1], this.#part(type[2], path), path.length)
       case 'union':
         return this.#union(type[1], path)
+      case 'merged':
+        return this.#merged(type[1], path)
       case 'array':
         return this.#list(this.#part(type[1], [...path, listStep, 'element']), path)
       case 'map':
@@ -128,6 +130,25 @@ class AvroCodec implements Codec {
         taken.print()
       },
     }
+  }
+
+  /** All branches fill the same column. It is NULL for the branch null, and for a branch that it cannot hold. */
+  #merged(fields: readonly ColumnField[], path: ColumnPath): Part {
+    const site = this.#site
+    const branches = fields.map(([, type]) => this.#part(type, path))
+    const leaves = [...new Map(branches.flatMap(branch => branch.leaves).map(leaf => [leaf.values, leaf])).values()]
+    const reads = branches.map((branch, index): Part['read'] => {
+      const own = new Set(branch.leaves.map(({ values }) => values))
+      const others = leaves.filter(({ values }) => !own.has(values))
+      const level = own.size === 0 ? Math.max(0, path.length - 1) : path.length
+      const isLost = fields[index]![1][0] === 'none'
+      return (row, repetition) => {
+        if (isLost) site.lose(path, 'type')
+        setNulls(others, row, repetition, level)
+        branch.read(row, repetition)
+      }
+    })
+    return { leaves, read: (row, repetition) => reads[readIndex(site.input, reads.length)]!(row, repetition), print: nothing.print }
   }
 
   #list(item: Part, path: ColumnPath): Part {

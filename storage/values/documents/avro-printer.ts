@@ -4,16 +4,22 @@ import { avroLeaf } from '../avro/avro-leaves.ts'
 import { readBlock, readIndex, readInt, skipAvro } from '../avro/avro-skip.ts'
 import { braceClose, braceOpen, colon, comma } from '../json/json-syntax.ts'
 import type { ColumnType } from '../layout/column-layout.ts'
-import { filledIn, isGroup, nullBranchOf, resolved } from '../layout/layout.ts'
+import { filledIn, isGroup, mergedIn, nullBranchOf, resolved } from '../layout/layout.ts'
 import type { Group, LayoutField, LayoutType } from '../layout/layout.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
 import { overLimit, valueLimits } from '../layout/wire-input.ts'
-import { DocumentPrinter, bracketClose, bracketOpen, nullText, trueText } from './document-printer.ts'
+import { DocumentPrinter, bracketClose, bracketOpen, nullText, trueText, unresolvedName } from './document-printer.ts'
 import type { Member, Print, Read } from './document-printer.ts'
 import { printBase64, printText } from './leaf-json.ts'
 
 export class AvroPrinter extends DocumentPrinter {
   readonly #null: Print = () => this.out.text(nullText)
+
+  protected override root(group: Group): Print {
+    if (mergedIn(group) === undefined) return super.root(group)
+    const branches = group[1].map(([, type]) => super.root(type === 'null' ? ['record', []] : (resolved(type, this.layout) as Group)))
+    return depth => branches[readIndex(this.input, branches.length)]!(depth)
+  }
 
   protected object(group: Group, members: readonly Member[], isRoot: boolean): Print {
     const { input, out } = this
@@ -69,9 +75,12 @@ export class AvroPrinter extends DocumentPrinter {
     if (type === 'bytes') return () => printBase64(out, input.bytes, input.take(readInt(input)), input.at)
     if (type === 'epoch-nanos') return this.scalar(type, read, path => nanosPart(site, 'long', path))
     if (isGroup(type)) {
-      if (nullBranchOf(type) < 0) return this.group(type, read)
-      const branches = type[1].map(([, branch]) => this.#value(branch, read))
-      return depth => branches[readIndex(input, 2)]!(depth)
+      const merged = mergedIn(type)
+      if (nullBranchOf(type) < 0 && merged === undefined) return this.group(type, read)
+      const branches = type[1].map(([, branch], at) =>
+        merged?.unresolved.includes(at) === true ? this.#unresolved(branch, read) : this.#value(branch, read),
+      )
+      return depth => branches[readIndex(input, branches.length)]!(depth)
     }
     if (typeof type !== 'string' && type[0] === 'fixed') return () => printBase64(out, input.bytes, input.take(type[1]), input.at)
     if (typeof type !== 'string' && type[0] === 'array') return this.#items(null, this.#value(type[1], this.itemOf('array', read)))
@@ -79,6 +88,14 @@ export class AvroPrinter extends DocumentPrinter {
       return this.#items(this.#value('string', {}), this.#value(type[2], this.itemOf('map', read)))
     const leaf = (type[0] === 'enum' ? ['enum', reference] : type) as ColumnType & LeafKind
     return this.scalar(leaf, read, path => avroLeaf(site, leaf, path))
+  }
+
+  #unresolved(branch: LayoutType, read: Read): Print {
+    const print = this.#value(branch, { ...read, type: undefined })
+    return depth => {
+      print(depth)
+      this.lost.push(unresolvedName)
+    }
   }
 
   /** Makes the printer of a list, or with `key` that of a map. */

@@ -65,6 +65,8 @@ export interface PrinterOptions {
 const [DOCUMENT_BYTES, BYTES_PER_BYTE] = [16 * 1024 * 1024, 8]
 
 export const [nullText, trueText] = [knownText('null'), knownText('true')]
+/** Ends the path in `lost` of a field whose value has a type that the reader lacks. It is printed as an object with that type's name. */
+export const unresolvedName = '?'
 export const [bracketOpen, bracketClose] = [0x5b, 0x5d]
 
 /** For each type, a column that holds one value between reading and printing. Its path is the name of the type. */
@@ -103,7 +105,7 @@ export abstract class DocumentPrinter {
     this.#usedMax = before + DOCUMENT_BYTES + BYTES_PER_BYTE * (end - start)
     input.open(bytes, start, end)
     try {
-      ;(this.#root ??= this.#rootPrinter())(0)
+      ;(this.#root ??= this.root(rootGroupOf(this.layout)))(0)
       if (input.at !== end) throw malformed
       return null
     } catch (error) {
@@ -119,6 +121,12 @@ export abstract class DocumentPrinter {
     const printer = new (this.constructor as new (options: PrinterOptions) => DocumentPrinter)({ ...this.#options, out })
     printer.#root = printer.group(group, { type: groupAt(this.#options.reader, path) ?? undefined })
     return printer
+  }
+
+  /** Makes the printer of the top-level fields. */
+  protected root(group: Group): Print {
+    const { reader, selection, keepsBytes } = this.#options
+    return this.object(group, this.#membersOf(group, rootGroupOf(reader), { selection, outer: keepsBytes ? [] : undefined }), true)
   }
 
   /** Makes the printer of a record or union. */
@@ -219,11 +227,5 @@ export abstract class DocumentPrinter {
       }
       return { name, head, field: written.get(name), isWanted: wanted !== false, read: below }
     })
-  }
-
-  #rootPrinter(): Print {
-    const { layout, reader, selection, keepsBytes } = this.#options
-    const root = rootGroupOf(layout)
-    return this.object(root, this.#membersOf(root, rootGroupOf(reader), { selection, outer: keepsBytes ? [] : undefined }), true)
   }
 }

@@ -56,8 +56,8 @@ export class Site {
   readonly leaves: LeafCursor[] = []
   /** The spellings of the parts that have one, in the order in which the parts were made. Templates rely on that order. */
   readonly spellings: Spelling[] = []
-  /** The leaves that could not hold a value of the current row. */
-  readonly lost = new Set<ColumnPath>()
+  /** The columns that could not hold a value of the current row, each with the reason. */
+  readonly lost = new Map<ColumnPath, 'number' | 'type'>()
   /** Needed to skip parts that are not decoded. A codec that only prints has a layout without types. */
   readonly layout: Layout
   readonly #enums: readonly EnumType[]
@@ -105,9 +105,9 @@ export class Site {
     return (this.#symbols[index] ??= new Symbols(this.#enums[index]!))
   }
 
-  /** Records that a leaf got NULL or a rounded number in place of a value that it cannot hold. */
-  lose(path: ColumnPath): void {
-    this.lost.add(path)
+  /** Records that a column got NULL or a rounded number in place of a value that it cannot hold. */
+  lose(path: ColumnPath, reason: 'number' | 'type' = 'number'): void {
+    this.lost.set(path, reason)
     this.input.doubt()
   }
 

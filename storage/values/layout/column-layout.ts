@@ -33,6 +33,8 @@ export type ColumnType =
 export type GroupType =
   | readonly ['record', fields: readonly ColumnField[], more?: Filled]
   | readonly ['union', branches: readonly ColumnField[]]
+  /** A union whose branches share one column, which does not tell them apart. No template has one. */
+  | readonly ['merged', branches: readonly ColumnField[]]
 export type ColumnField = readonly [column: string, type: ColumnType, number?: number, mode?: FieldMode, oneof?: number]
 
 interface Source {

@@ -101,7 +101,7 @@ export class LayoutReader {
     site.input.open(bytes, start, end, budget.isUsedUp)
     try {
       this.#isKnown = codec.read(row)
-      if (site.lost.size > 0) for (const path of site.lost) this.#schema.missed.counter(fieldOf(path), 'number').values++
+      if (site.lost.size > 0) for (const [path, reason] of site.lost) this.#schema.missed.counter(fieldOf(path), reason).values++
       return null
     } catch (error) {
       site.clearRow(row)

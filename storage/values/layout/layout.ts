@@ -25,10 +25,18 @@ export type InlineType =
   | EnumType
   | readonly ['array', element: LayoutType]
   | readonly ['map', key: LayoutType, value: LayoutType]
-  | readonly ['union', branches: readonly LayoutField[]]
+  | readonly ['union', branches: readonly LayoutField[], merged?: Merged]
   | readonly ['fixed', size: number]
   /** With `size` it is stored as `fixed`, otherwise as `bytes`. In Protobuf it is confluent.type.Decimal. */
   | readonly ['decimal', scale: number, size?: number]
+
+/** Set by schema resolution on a union whose branches share one column, instead of having a field each. The numbers are indexes of branches. */
+export interface Merged {
+  /** The branch that gives the column its type. */
+  readonly main: number
+  /** The branches that the reader has no type for. */
+  readonly unresolved: readonly number[]
+}
 
 /** A number is an index into `Layout.types`. */
 export type LayoutType = InlineType | number
@@ -67,6 +75,8 @@ export interface Layout {
   readonly declared?: Layout
   /** By the index of a record: the fields of a newer schema that its values lack, with their defaults (`auto/resolution.ts`). */
   readonly filled?: Readonly<Record<number, readonly FilledField[]>>
+  /** Set on the schema of a derived topic's query, and on the layouts resolved against it: how the writer's schema relates to that one. */
+  readonly queried?: 'older' | 'newer'
 }
 
 export interface NamedType {
@@ -93,21 +103,27 @@ export function resolved(type: LayoutType, { types }: Pick<Layout, 'types'>): In
 }
 
 /** A record or a union, which becomes an object in JSON and a struct in a table. */
-export type Group = Extract<InlineType, readonly ['record' | 'union', unknown]>
+export type Group = Extract<InlineType, readonly ['record' | 'union', ...unknown[]]>
 
 export function isGroup(type: InlineType): type is Group {
   return type[0] === 'record' || type[0] === 'union'
 }
 
+export function mergedIn(type: InlineType): Merged | undefined {
+  return isGroup(type) && type[0] === 'union' ? type[2] : undefined
+}
+
 /** For a union of null and one other type, returns the index of the null branch; otherwise -1. */
 export function nullBranchOf(type: InlineType): number {
-  return isGroup(type) && type[0] === 'union' && type[1].length === 2 ? type[1].findIndex(branch => branch[1] === 'null') : -1
+  const isPair = isGroup(type) && type[0] === 'union' && type[1].length === 2 && type[2] === undefined
+  return isPair ? type[1].findIndex(branch => branch[1] === 'null') : -1
 }
 
 export function withoutNull(reference: LayoutType, layout: Layout): InlineType {
   const type = resolved(reference, layout)
   const branch = nullBranchOf(type)
-  return branch < 0 ? type : resolved((type as Group)[1][1 - branch]![1], layout)
+  const main = branch < 0 ? mergedIn(type)?.main : 1 - branch
+  return main === undefined ? type : resolved((type as Group)[1][main]![1], layout)
 }
 
 /** The type inside all lists and maps. */

@@ -8,13 +8,15 @@ import type { FieldNode, Shape } from '../field-node.ts'
 import type { LeafType } from '../leaf-column.ts'
 import { pathLengthMax } from '../schema-growth.ts'
 import type { ValueSchema } from '../schema-growth.ts'
+import { joinedType } from '../wider-types.ts'
 import type { ColumnField, ColumnLayout, ColumnType, GroupType } from './column-layout.ts'
-import { filledIn, innermostOf, isGroup, nullBranchOf, resolved, rootGroupOf, withoutNull } from './layout.ts'
-import type { EnumType, Group, Layout, LayoutField, LayoutType } from './layout.ts'
+import { filledIn, innermostOf, isGroup, mergedIn, nullBranchOf, resolved, rootGroupOf, withoutNull } from './layout.ts'
+import type { EnumType, Group, Layout, LayoutField, LayoutType, Merged } from './layout.ts'
 import { leafTypeOf } from './leaf-types.ts'
+import type { LeafKind } from './leaf-types.ts'
 
 export interface Placement extends ColumnLayout {
-  /** Whether every field has a column. */
+  /** Whether the columns have all that is needed to print a value. */
   readonly isComplete: boolean
 }
 
@@ -50,7 +52,9 @@ class Placer {
   }
 
   placeRoot(parent: FieldNode): Placement {
-    const root = this.#group(rootGroupOf(this.#layout), parent)
+    const group = rootGroupOf(this.#layout)
+    const merged = mergedIn(group)
+    const root = merged === undefined ? this.#group(group, parent) : this.#merged(group, merged, parent)
     return { root, enums: [...this.#enums.keys()], isComplete: this.#isComplete }
   }
 
@@ -75,6 +79,21 @@ class Placer {
     this.#open.delete(group)
     const fields = (group[0] === 'union' ? group[1] : members).map((field): ColumnField => columns.get(field) ?? [field[0], 'null'])
     return filled.length === 0 ? [group[0], fields] : ['record', fields, { filled }]
+  }
+
+  /** Places all branches of a union in the same column. */
+  #merged([, branches]: Group, { main, unresolved }: Merged, node: FieldNode): GroupType {
+    const fits = (type: LayoutType): boolean => {
+      const inner = resolved(type, this.#layout)
+      return isGroup(inner) ? node.type === 'struct' : joinedType(node.type as LeafType, leafTypeOf(inner as LeafKind)) === node.type
+    }
+    this.#isComplete = false
+    const fields = branches.map(([name, type], at): ColumnField => {
+      if (type === 'null') return [name, type]
+      const hasColumn = at === main || (!unresolved.includes(at) && fits(type))
+      return [name, (hasColumn ? this.#type(type, node) : null) ?? ['none', { type }]]
+    })
+    return ['merged', fields]
   }
 
   /**
@@ -108,8 +127,8 @@ class Placer {
     if (type === 'timestamp') return this.#timestamp(parent, name)
     const shape = this.#shape(type, 'struct')
     const inner = innermostOf(type, this.#layout)
-    const isStruct = isGroup(inner) && this.#isStruct(parent, name, shape, inner)
-    if (isGroup(inner) && !isStruct && this.#membersOf(inner).length > 0 && !this.#open.has(inner)) this.#schema.hasCutSchema = true
+    const isStruct = isGroup(inner) && this.#isStruct(parent, name, type, inner)
+    if (isGroup(inner) && !isStruct && this.#fieldsOf(inner).length > 0 && !this.#open.has(inner)) this.#schema.hasCutSchema = true
     const wanted = isStruct ? shape : this.#shape(type, 'binary')
     // A timestamp's struct needs two leaves: the time and its nanoseconds.
     const isTight = inner === 'timestamp' && sizeOf(shape).leaves >= this.#schema.leavesLeft
@@ -140,6 +159,11 @@ class Placer {
     const around = (inner: ColumnType | null, wrap: (inner: ColumnType) => ColumnType): ColumnType | null => inner && wrap(inner)
     const branch = nullBranchOf(type)
     if (branch >= 0) return around(this.#type((type as Group)[1][1 - branch]![1], node), inner => ['nullable', branch, inner])
+    const merged = mergedIn(type)
+    if (merged !== undefined) {
+      const group = this.#merged(type as Group, merged, node)
+      return group[1][merged.main]![1][0] === 'none' ? null : group
+    }
     if (type === 'null' || (isGroup(type) && node.type !== 'struct')) return ['raw', this.#zeroOf(type), { type: reference }]
     if (type === 'timestamp') {
       const placed = this.#timestamp(node, timeField)
@@ -152,7 +176,11 @@ class Placer {
       case 'union': {
         if ((this.#fields += type[1].length) > fieldsMax) return null
         const group = this.#group(type, node)
-        return group[1].some(([, field]) => field !== 'null' && field[0] !== 'none') ? group : null
+        if (group[1].some(([, field]) => field !== 'null' && field[0] !== 'none')) return group
+        if (group.length === 2) return null
+        // Only filled fields have columns. Templates lack these, and need a leaf in each record.
+        this.#isComplete = false
+        return group
       }
       case 'array':
         return around(this.#type(type[1], node.element), element => ['array', element])
@@ -169,10 +197,13 @@ class Placer {
     }
   }
 
-  #isStruct(parent: FieldNode, name: string, shape: Shape, group: Group): boolean {
-    const members = this.#membersOf(group)
+  #isStruct(parent: FieldNode, name: string, type: LayoutType, group: Group): boolean {
+    const shape = this.#shape(type, 'struct')
+    const members = this.#fieldsOf(group)
     if (members.length === 0 || this.#open.has(group)) return false
     if (this.#schema.hasColumn(parent, name, shape)) return true
+    // The columns of a query are fixed, so a part that was empty in its schema stays BINARY.
+    if (this.#layout.queried !== undefined && this.#schema.hasColumn(parent, name, this.#shape(type, 'binary'))) return false
     const { leaves, steps } = sizeOf(shape)
     const stepsLeft = pathLengthMax - (parent.path.length + 1 + steps)
     let leavesLeft = this.#schema.leavesLeft - this.#reserved - (leaves - 1)
@@ -199,6 +230,12 @@ class Placer {
     if (type[0] === 'array') return { element: this.#shape(type[1], group) }
     if (type[0] === 'map') return { key: this.#shape(type[1], group) as LeafType, value: this.#shape(type[2], group) }
     return leafTypeOf(type)
+  }
+
+  /** The members of a group, or if it has none, its filled fields. */
+  #fieldsOf(group: Group): readonly LayoutField[] {
+    const members = this.#membersOf(group)
+    return members.length > 0 ? members : filledIn(group, this.#layout).map(([name, type]) => [name, type])
   }
 
   /** The fields or branches whose type is not `null`; only these take bytes in a value. */

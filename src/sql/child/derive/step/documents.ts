@@ -8,6 +8,7 @@ import type { RecordCursor } from '../../../../../protocol/records/record.ts'
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
 import { readingOf, withDeclaredTypes } from '../../../../../storage/values/auto/readings.ts'
 import { AvroPrinter } from '../../../../../storage/values/documents/avro-printer.ts'
+import { unresolvedName } from '../../../../../storage/values/documents/document-printer.ts'
 import type { DocumentPrinter, Selection } from '../../../../../storage/values/documents/document-printer.ts'
 import { ProtobufPrinter } from '../../../../../storage/values/documents/protobuf-printer.ts'
 import { braceOpen, skipPrelude } from '../../../../../storage/values/json/json-syntax.ts'
@@ -15,7 +16,7 @@ import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.t
 import { SchemaDispatch, wantedOf } from '../../../../../storage/values/schema/schema-dispatch.ts'
 import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import { columnName } from '../../../../../storage/values/value-fields.ts'
-import type { FieldPath, Plan, SourceShape } from '../../../derive/plan.ts'
+import type { Copy, FieldPath, FieldText, Plan, SourceShape } from '../../../derive/plan.ts'
 import { startsWith } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
 import type { FieldCopier } from '../json/field-copier.ts'
@@ -92,11 +93,11 @@ export class Documents {
    * Returns a function that passes the document of a record to `reader`, which takes the fields in `paths` from it. A value with a schema
    * has a document only if `isPrinted` says so for its row.
    */
-  readerOf(reader: Pick<FieldCopier, 'read'>, paths: readonly FieldPath[], isPrinted: (row: number) => boolean) {
-    const [names, typed] = [paths.map(({ path }) => path.join('.')), new Map<number, TypedDocument>()]
+  readerOf(reader: Pick<FieldCopier, 'read'>, paths: readonly (Copy | FieldText)[], isPrinted: (row: number) => boolean) {
+    const typed = new Map<number, TypedDocument>()
     let bySchema: Map<unknown, number[]> | undefined
     const lostIn = (lost: readonly string[] | undefined): DocumentFailure | undefined => {
-      const field = lost && names.find(name => lost.some(other => areNested(name, other)))
+      const field = lost && paths.find(one => lost.some(other => needs(one, other)))?.path.join('.')
       return field === undefined ? undefined : { field }
     }
     const read = (bytes: Uint8Array, start: number, end: number, hasRows: boolean): DocumentFailure | undefined =>
@@ -172,7 +173,10 @@ function selectionOf(whole: readonly FieldPath[], lists: readonly FieldPath[], d
   }
 }
 
-function areNested(path: string, missed: string): boolean {
-  const other = missed.replaceAll('.*', '')
-  return missed === '*' || `${path}.`.startsWith(`${other}.`) || other.startsWith(`${path}.`)
+/** Whether reading a field needs the lost one. A value of a type that the query's schema lacks can still be copied as a whole. */
+function needs(field: Copy | FieldText, lost: string): boolean {
+  const [path, isUnresolved] = [field.path.join('.'), lost.endsWith(`.${unresolvedName}`)]
+  const other = (isUnresolved ? lost.slice(0, lost.lastIndexOf('.')) : lost).replaceAll('.*', '')
+  if (lost === '*' || path.startsWith(`${other}.`)) return true
+  return `${other}.`.startsWith(`${path}.`) && (!isUnresolved || 'form' in field)
 }

@@ -1,0 +1,103 @@
+/** What the query of a derived topic sees of records whose schema is newer or older than its own. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { jobInProcess } from '../sql/in-process.ts'
+import { bytesOf, record } from '../storage/values/layouts/support.ts'
+import { compiled, register } from './in-process.ts'
+
+/** Registers a schema, and returns a function that encodes a value from small numbers and short texts. The index of a branch is a number. */
+function avro(schema: unknown) {
+  const prefix = register('AVRO', JSON.stringify(schema))
+  const encoded = (part: number | string) => (typeof part === 'number' ? [2 * part] : [2 * part.length, ...Buffer.from(part)])
+  return (...parts: (number | string)[]) => Buffer.concat([prefix, Buffer.from(parts.flatMap(encoded))])
+}
+
+function proto(text: string) {
+  const prefix = register('PROTOBUF', `syntax = "proto3"; ${text}`)
+  return (hex: string) => Buffer.concat([prefix, bytesOf(hex)])
+}
+
+const [card, cash] = [record('Card', { brand: 'string' }), record('Cash', { till: 'int' })]
+const orders = (payment: unknown) => avro(record('Order', { id: 'int', payment }))
+
+test('changes of the schema of a source', async t => {
+  const job = await jobInProcess(t)
+  /** The query is set when the source has only `known`. Returns the rows and the failures. */
+  const run = async (sql: string, known: Buffer, ...records: Buffer[]) => {
+    const { values, failed } = await (await compiled(job, sql, { t: [known] })).run(records)
+    return [...values, ...failed]
+  }
+
+  await t.test('a union that gains a type keeps its fields, and a value of that type fails a query that reads into it', async () => {
+    const [first, second] = [orders(['null', card]), orders(['null', cash, card])]
+    const rows = (sql: string) => run(sql, first(0, 1, 'a'), second(1, 2, 'visa'), second(2, 0), second(3, 1, 7))
+    assert.deepEqual(await rows("SELECT id FROM t WHERE payment.brand = 'visa'"), ['{"id":1}', '2 type payment'])
+    assert.deepEqual(await rows('SELECT id FROM t WHERE payment IS NULL'), ['{"id":2}', '2 type payment'])
+    assert.deepEqual(await rows('SELECT payment.brand FROM t'), ['{"brand":"visa"}', '{"brand":null}', '2 type payment.brand'])
+    assert.deepEqual(await rows("SELECT payment ->> 'brand' AS b FROM t"), ['{"b":"visa"}', '{"b":null}', '2 type payment'])
+    assert.deepEqual(await rows('SELECT id + 0 AS id FROM t'), ['{"id":1}', '{"id":2}', '{"id":3}'])
+    assert.deepEqual(await rows('SELECT payment AS p FROM t'), ['{"p":{"brand":"visa"}}', '{"p":null}', '{"p":{"Cash":{"till":7}}}'])
+  })
+
+  await t.test('the same holds for a scalar, and inside a list', async () => {
+    const [text, textOrNumber] = [orders('string'), orders(['int', 'string'])]
+    const upper = await run('SELECT payment || id AS p FROM t', text(0, 'a'), textOrNumber(1, 1, 'b'), textOrNumber(2, 0, 5))
+    assert.deepEqual(upper, ['{"p":"b1"}', '1 type payment'])
+    const [first, second] = [card, ['null', card, cash]].map(items => orders({ type: 'array', items }))
+    const sql = 'SELECT list_transform(payment, lambda p: upper(p.brand)) AS b FROM t'
+    const lists = await run(sql, first(0, 1, 'a', 0), second(1, 3, 1, 'b', 0, 1, 'c', 0), second(2, 2, 1, 'd', 2, 7, 0))
+    assert.deepEqual(lists, ['{"b":["B",null,"C"]}', '1 type payment'])
+  })
+
+  await t.test('a branch keeps its name when it is renamed or widened, or becomes the only one', async () => {
+    const known = orders([card, 'int'])(0, 1, 1)
+    const [renamed, alone] = [orders(['long', { ...card, name: 'Chip', aliases: ['Card'] }]), orders(card)]
+    const rows = await run(
+      'SELECT upper(payment.Card.brand) AS b, payment.int AS n FROM t',
+      known,
+      renamed(1, 1, 'a'),
+      renamed(2, 0, 5),
+      alone(3, 'b'),
+    )
+    assert.deepEqual(rows, ['{"b":"A","n":null}', '{"b":null,"n":5}', '{"b":"B","n":null}'])
+  })
+
+  await t.test('a schema that becomes one of several types of events keeps its fields', async () => {
+    const [first, second] = [avro(card), avro([cash, card])]
+    const rows = await run('SELECT brand, upper(brand) AS b FROM t', first('a'), second(1, 'b'), second(0, 7))
+    assert.deepEqual(rows, ['{"brand":"b","b":"B"}', '{"brand":null,"b":null}'])
+  })
+
+  await t.test('a renamed symbol of Protobuf keeps its name, and a new one has its own', async () => {
+    const version = (symbols: string) => proto(`message M { E e = 1; } enum E { ${symbols} }`)
+    const [first, second, third] = ['NONE = 0; PAID = 1;', 'E_NONE = 0; E_PAID = 1; E_LATE = 2;', 'NONE = 0; DONE = 1; PAID = 2;'].map(
+      version,
+    )
+    const rows = await run("SELECT e, e = 'PAID' AS is FROM t", first('0801'), second('0801'), second(''), second('0802'), third('0802'))
+    assert.deepEqual(rows, ['{"e":"PAID","is":true}', '{"e":"NONE","is":false}', '{"e":"E_LATE","is":false}', '{"e":"2","is":false}'])
+  })
+
+  await t.test('a Protobuf field keeps its type and its zero, but no number is cut', async () => {
+    const first = proto('message M { string s = 1; int32 z = 2; N n = 3; int32 big = 4; } message N { int32 a = 1; }')
+    const second = proto('message M { bytes s = 1; optional int32 z = 2; repeated N n = 3; int64 big = 4; } message N { int32 a = 1; }')
+    const rows = await run('SELECT s, z, n.a, big FROM t', first('1a00'), second('0a0161 1a020807 208080808010'))
+    assert.deepEqual(rows, ['{"s":"a","z":0,"a":7,"big":4294967296}'])
+  })
+
+  await t.test('an empty message or record may get its first field, or lose its last', async () => {
+    const [empty, full] = ['', 'optional string shop = 1;'].map(fields =>
+      proto(`message M { int32 id = 1; P p = 2; } message P { ${fields} }`),
+    )
+    const [bare, filled] = [record('P', {}), record('P', { shop: ['null', 'string'] })].map(p =>
+      avro(record('M', { id: 'int', p: ['null', p] })),
+    )
+    for (const records of [
+      [empty('0801 1200'), full('0802 12030a0161'), empty('0803'), full('0804')],
+      [bare(1, 1), filled(2, 1, 1, 'a'), bare(3, 0), filled(4, 0)],
+    ]) {
+      for (const known of records.slice(0, 2))
+        assert.deepEqual(await run('SELECT id FROM t WHERE p IS NOT NULL', known, ...records), ['{"id":1}', '{"id":2}'])
+      assert.equal((await run('SELECT p FROM t WHERE p IS NOT NULL', records[0], records[1]))[0], '{"p":{"shop":"a"}}')
+    }
+  })
+})
