@@ -13,10 +13,12 @@ import { columnChunk, columnMeta, excerpt, footerOf, parsedGroup } from './forma
 import type { ColumnChunk, ParquetFooter, RowGroup } from './format/footer.ts'
 import { codecUncompressed } from './format/page-codec.ts'
 import { PagedColumn } from './format/paged-column.ts'
+import { printedLeaves } from './format/printed-leaves.ts'
 import { sectionsOf } from './format/sections.ts'
 import type { Section } from './format/sections.ts'
 import { numberField, structField } from './format/thrift-compact.ts'
 import { hasTemplates, readTypedRows, typedSchemaOf } from './format/typed-reader.ts'
+import type { TypedLeaf } from './format/typed-schema.ts'
 import { LargeRowGroup, isLarge } from './large-row-group.ts'
 import type { Cut } from './large-row-group.ts'
 import { parquetLibrary } from './library-on-demand.ts'
@@ -92,6 +94,8 @@ export class RowGroupReader {
   #typedGroup: TypedGroup | null = null
   #values: RestoredValues | null = null
   #sections: readonly Section[] | null = null
+  /** The leaves that are decoded to print values. The sections are those of these leaves. */
+  #printed: readonly TypedLeaf[] | undefined
   #bytes: Uint8Array | null = null
   /** Columns that were decoded whole; null for a column that the library has to read. */
   readonly #columns = new Map<string, ColumnView | null>()
@@ -329,17 +333,18 @@ export class RowGroupReader {
     let fetched: BytesOf | undefined
     if (this.#sections === null) {
       fetched = await this.#chunks(new Set(footer.columns))
-      this.#sections = sectionsOf(this.#meta, typedSchemaOf(footer).leaves, fetched) ?? []
+      this.#printed ??= printedLeaves(footer, this.#meta, fetched)
+      this.#sections = sectionsOf(this.#meta, this.#printed, fetched) ?? []
     }
     const section = this.#sections.find(isAround)
     const whole = section === undefined ? null : await this.#decoded(new Set(storedColumns), fetched)
     if (section !== undefined && whole !== null) {
       const columns = new Map(Array.from(whole, ([name, view]) => [name, columnSpan(view, section.start, section.count)]))
       const { group, bytesOf } = section.open()
-      const typed = typedRowsOf(footer, group, bytesOf, columns, false, templates)
+      const typed = typedRowsOf(footer, group, bytesOf, columns, false, this.#printed, templates)
       if (typed !== null) return (this.#typedGroup = { columns, typed, span: section })
     }
-    return (this.#typedGroup = await this.#decodeTyped(fetched))
+    return (this.#typedGroup = await this.#decodeTyped(fetched, this.#printed))
   }
 
   /** Frees the decoded typed columns. Safe only if they were just used to print values, so that no view on them has left this object. */
@@ -351,9 +356,11 @@ export class RowGroupReader {
     this.#typedGroup = null
   }
 
-  async #decodeTyped(fetched?: BytesOf): Promise<TypedGroup> {
+  async #decodeTyped(fetched?: BytesOf, printed?: readonly TypedLeaf[]): Promise<TypedGroup> {
     const bytesOf = fetched ?? (await this.#chunks(new Set(this.#footer.columns)))
-    const decoded = decodeTyped(this.#footer, this.#meta, bytesOf, this.#asStored)
+    const decode = (leaves?: readonly TypedLeaf[]): TypedGroup | null =>
+      decodeTyped(this.#footer, this.#meta, bytesOf, this.#asStored, leaves)
+    const decoded = (printed && decode(printed)) ?? decode()
     if (decoded !== null) return decoded
     const file = excerpt(this.#footer, [this.#meta], new Set(this.#footer.columns), bytesOf)
     return transcodeTyped(file, { start: 0, count: this.#meta.rows }, this.#asStored)
@@ -480,27 +487,37 @@ function transcodeTyped(file: Uint8Array, span: RowSpan, asStored: boolean): Typ
   return decoded
 }
 
-function decodeTyped(footer: ParquetFooter, group: RowGroup, bytesOf: BytesOf, asStored: boolean): TypedGroup | null {
+function decodeTyped(
+  footer: ParquetFooter,
+  group: RowGroup,
+  bytesOf: BytesOf,
+  asStored: boolean,
+  printed?: readonly TypedLeaf[],
+): TypedGroup | null {
   const columns = decodeColumns(footer, group, storedColumns, bytesOf)
   if (columns === null) return null
-  const typed = typedRowsOf(footer, group, bytesOf, columns, asStored)
+  const typed = typedRowsOf(footer, group, bytesOf, columns, asStored, printed)
   return typed === null ? null : { columns, typed, span: { start: 0, count: group.rows } }
 }
 
-/** Reads the typed columns of a row group. `columns`: the other, already decoded columns of the same rows. */
+/**
+ * Reads the typed columns of a row group, or only `printed`. `columns`: the other, already decoded columns of the same rows. Returns null if
+ * the library has to read them, or if a row needs more than `printed`.
+ */
 function typedRowsOf(
   footer: ParquetFooter,
   group: RowGroup,
   bytesOf: BytesOf,
   columns: ReadonlyMap<string, ColumnView>,
   asStored: boolean,
+  printed?: readonly TypedLeaf[],
   templates?: TypedRows['templates'],
 ): TypedRows | null {
   const { leaves } = typedSchemaOf(footer)
-  const typed = readTypedRows(footer, group, leaves, bytesOf, asStored, templates)
-  const lacksLists = typed !== null && !asStored && typed.leaves.length < leaves.length
-  const needsLists = lacksLists && hasRowOfColumnsAlone(rowView(columns, group.rows, typed))
-  return (needsLists ? readTypedRows(footer, group, leaves, bytesOf) : null) ?? typed
+  const typed = readTypedRows(footer, group, printed ?? leaves, bytesOf, asStored, templates)
+  const lacksLeaves = typed !== null && !asStored && typed.leaves.length < leaves.length
+  if (!lacksLeaves || !hasRowOfColumnsAlone(rowView(columns, group.rows, typed))) return typed
+  return printed !== undefined && printed.length < leaves.length ? null : (readTypedRows(footer, group, leaves, bytesOf) ?? typed)
 }
 
 /** Whether a row that is no tombstone has neither a value nor a template, so that all its columns are printed. */

@@ -13,6 +13,7 @@ import type { TypedRows } from '../../values/typed-columns.ts'
 import { isJsonTemplate } from '../../values/value-formats.ts'
 import type { BytesView } from '../arrow-views.ts'
 import { isValid } from '../arrow-views.ts'
+import { releaseArrays } from '../release.ts'
 import {
   countBelow,
   dataPage,
@@ -82,6 +83,18 @@ export function readTypedRows(
   return { hasTemplates: hasTemplates(footer), leaves: values, from: 0, ...templates }
 }
 
+/** The highest definition level of a leaf in a row group; undefined if this reader cannot decode it. */
+export function highestLevelOf(leaf: TypedLeaf, group: RowGroup, bytesOf: (chunk: ColumnChunk) => Uint8Array): number | undefined {
+  const chunk = chunkOf(group, leaf)!
+  const values = orFormatError(chunk.column, () => valuesOf(leaf, group.rows, chunk, bytesOf(chunk), false))
+  if (values === null) return undefined
+  const { levels, words, starts, ends } = values
+  let level = leaf.path.length
+  while (level > 0 && !Buffer.from(levels.buffer, levels.byteOffset, levels.length).includes(level)) level--
+  releaseArrays(levels, words, starts, ends)
+  return level
+}
+
 function valuesOf(
   { type, path, element }: TypedLeaf,
   rows: number,
@@ -142,7 +155,7 @@ function decimalWords({ entries, definition, words, offsets, bytes }: DecodedLea
 type Templates = Pick<TypedRows, 'templates' | 'templateOf'>
 
 /** Returns null if this reader cannot decode the template column, so that the Parquet library has to. */
-function readTemplates(
+export function readTemplates(
   footer: ParquetFooter,
   group: RowGroup,
   bytesOf: (chunk: ColumnChunk) => Uint8Array,

@@ -1,7 +1,7 @@
 /** Avro as a wire format: records, unions, arrays and maps (Avro specification, "Binary Encoding"). */
 import { withSpellings } from '../declared/conversions.ts'
 import { avroBaseOf } from '../layout/avro-base.ts'
-import { guideOf, setNulls, skipEntries } from '../layout/codec.ts'
+import { guideOf, setNulls, skipEntries, withEntries } from '../layout/codec.ts'
 import type { Codec, Part, Site, WireFormat } from '../layout/codec.ts'
 import type { ColumnField, ColumnType } from '../layout/column-layout.ts'
 import { resolved } from '../layout/layout.ts'
@@ -156,6 +156,7 @@ class AvroCodec implements Codec {
     const { input } = site
     const { leaves } = item
     const guide = guideOf(leaves)
+    const moved = withEntries(leaves)
     const depth = path.length
     const own = repetitionOf(path) + 1
     return {
@@ -173,7 +174,7 @@ class AvroCodec implements Codec {
         const { out } = site
         const { items, hasSize } = this.#blocks
         let hasMore = guide.level() > depth
-        if (!hasMore) skipEntries(leaves)
+        if (!hasMore) skipEntries(moved)
         while (hasMore) {
           const afterCount = openHead(out)
           const afterSize = hasSize ? openHead(out) : 0
@@ -210,13 +211,14 @@ function sequence(parts: readonly Part[]): Part {
 function nullable(site: Site, nullBranch: number, { leaves, read, print }: Part, depth: number): Part {
   const { input } = site
   const guide = guideOf(leaves)
+  const moved = withEntries(leaves)
   return {
     leaves,
     read: (row, repetition) => (readIndex(input, 2) === nullBranch ? setNulls(leaves, row, repetition, depth - 1) : read(row, repetition)),
     print: () => {
       const isNull = guide.level() < depth
       putInt(site, isNull ? nullBranch : 1 - nullBranch)
-      if (isNull) skipEntries(leaves)
+      if (isNull) skipEntries(moved)
       else print()
     },
   }

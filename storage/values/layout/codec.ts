@@ -73,7 +73,7 @@ export class Site {
 
   leaf(type: LeafKind, path: ColumnPath): LeafCursor {
     const leaf = new LeafCursor(this.#leafOf(leafTypeOf(type), path))
-    this.leaves.push(leaf)
+    if (leaf.values.levels.length > 0) this.leaves.push(leaf)
     return leaf
   }
 
@@ -136,6 +136,11 @@ export class Site {
  */
 export function guideOf(leaves: readonly LeafCursor[]): LeafCursor {
   return leaves.find(({ values }) => values.levels.length > 0) ?? leaves[0]!
+}
+
+/** The leaves that have entries. A printer need not move the others. */
+export function withEntries(leaves: readonly LeafCursor[]): LeafCursor[] {
+  return leaves.filter(({ values }) => values.levels.length > 0)
 }
 
 export function setNulls(leaves: readonly LeafCursor[], row: number, repetition: number, level: number): void {

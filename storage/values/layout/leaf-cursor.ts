@@ -31,7 +31,8 @@ export interface Part {
 
 /** The methods for printing consume the next entry, and return zero for NULL. */
 export class LeafCursor {
-  readonly values: LeafValues
+  /** A printer replaces it with a leaf of the same type and path, for other rows. */
+  values: LeafValues
   /** The same leaf as `values`, but writable. Only a codec that reads may use it. */
   readonly column: LeafColumn
   readonly depth: number

@@ -226,6 +226,7 @@ class ProtoCodec implements Codec {
     const sorted = orders.map(order => fields.toSorted(order))
     for (const [order, list] of sorted.entries()) if (list.some((field, i) => field !== sorted[0]![i])) this.#orders.add(order)
     for (const list of sorted) for (const [rank, field] of list.entries()) field.ranks.push(rank)
+    const printed = sorted.map(list => list.filter(({ isAbsent }) => !isAbsent))
     const oneofs = Map.groupBy(fields, ({ oneof }) => oneof)
     let messages = 0
     const isPresent = (field: Field): boolean => field.lastMessage === messages
@@ -257,7 +258,7 @@ class ProtoCodec implements Codec {
         for (let i = 0; i < fields.length; i++) if (fields[i]!.lastMessage !== message) fields[i]!.readAbsent(row, repetition)
       },
       print: () => {
-        const list = sorted[this.#order]!
+        const list = printed[this.#order]!
         for (let i = 0; i < list.length; i++) list[i]!.print()
       },
     }

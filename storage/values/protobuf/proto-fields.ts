@@ -2,7 +2,7 @@
  * Reads the fields of Protobuf messages into typed columns, and prints them again: tags, presence and repetition (protobuf.dev, "Encoding"
  * and "Field Presence"). A `Part` reads and prints one value, and its *leaves* are the primitive columns that hold it.
  */
-import { guideOf, setNulls, skipEntries } from '../layout/codec.ts'
+import { guideOf, setNulls, skipEntries, withEntries } from '../layout/codec.ts'
 import type { Part, Site } from '../layout/codec.ts'
 import type { FieldMode } from '../layout/layout.ts'
 import type { LeafCursor } from '../layout/leaf-cursor.ts'
@@ -46,6 +46,9 @@ export class Field {
   lastMessage = 0
   /** The field's position among the fields of its message, in each of the field orders of `proto-codec.ts`. */
   readonly ranks: number[] = []
+  /** Whether no row has the field, so that a printer can leave it out. */
+  readonly isAbsent: boolean
+  readonly #moved: readonly LeafCursor[]
   readonly #site: Site
   readonly #read: Part['read']
   readonly #print: Part['print']
@@ -72,6 +75,8 @@ export class Field {
     this.#repetition = repetition
     this.#isImplicit = mode === 'implicit' && !this.isRepeated
     this.#isRequired = mode === 'required'
+    this.#moved = withEntries(value.leaves)
+    this.isAbsent = this.#moved.length === 0 && !this.#isImplicit && !this.#isRequired
   }
 
   /** Reads a value after its tag. `message` is the sequence number of the current message of this type. */
@@ -111,7 +116,7 @@ export class Field {
 
   print(): void {
     if (this.isRepeated) return this.#printRepeated()
-    if (!this.#isImplicit && !this.#isRequired && this.#guide!.level() < this.#depth) return skipEntries(this.leaves)
+    if (!this.#isImplicit && !this.#isRequired && this.#guide!.level() < this.#depth) return skipEntries(this.#moved)
     const { out } = this.#site
     const before = out.used
     putVarint(out, this.tag, 0)
@@ -133,7 +138,7 @@ export class Field {
 
   #printRepeated(): void {
     const guide = this.#guide!
-    if (guide.level() <= this.#depth) return skipEntries(this.leaves)
+    if (guide.level() <= this.#depth) return skipEntries(this.#moved)
     const site = this.#site
     const { out } = site
     const isPacked = this.choice

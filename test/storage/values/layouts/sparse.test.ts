@@ -1,4 +1,4 @@
-/** Messages that use few of their schema's fields. */
+/** Messages that use few of their schema's fields. A replay does not decode the other leaves. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Utf8, tableFromIPC, vectorFromArray } from 'apache-arrow'
@@ -7,6 +7,8 @@ import protobuf from 'protobufjs'
 import { encodeBatch } from '../../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../../storage/objects/keys.ts'
 import { arraysOf, writeColumns } from '../../../../storage/parquet/foreign/other-columns.ts'
+import { footerOf } from '../../../../storage/parquet/format/footer.ts'
+import { printedLeaves } from '../../../../storage/parquet/format/printed-leaves.ts'
 import { InlineParquet } from '../../../../storage/parquet/inline-parquet.ts'
 import type { Layout } from '../../../../storage/values/layout/layout.ts'
 import { plainFile } from '../../parquet/sample-records.ts'
@@ -91,9 +93,13 @@ test('generated schemas whose fields occur late or never', async () => {
   }
 })
 
-test('a leaf without values shows a struct to its template', async () => {
+test('a replay decodes a leaf without values only if it alone shows a struct or list to some template', async () => {
   const values = [first.write({ id: 'a', part: {} }), second.write({ part: { w: 1 } })]
   const file = await fileOf([first.layout, second.layout], values)
+  const footer = footerOf(file)
+  const leaves = printedLeaves(footer, footer.rowGroups[0]!, ({ start, end }) => file.subarray(start, end))
+  const names = leaves.map(({ path }) => path.join('.')).filter(name => /^(part|spare)/.test(name))
+  assert.deepEqual(names, ['part.x', 'part.z.(list).element', 'part.w'])
   assert.deepEqual(await consumed(file), inHex(values))
 })
 
@@ -107,7 +113,7 @@ test('a file of another writer comes back, and its row without a template has al
   assert.deepEqual(await consumed(rewritten()), inHex([values[0]!, Buffer.from('{"id":"b","items":[],"part":{"x":1,"z":[]}}')]))
 })
 
-test("a row may be larger than the kernel's output", async () => {
+test("the sections of a row group share a codec, and a row may be larger than the kernel's output", async () => {
   const values = Array.from({ length: 9 }, (_, n) => first.write({ id: `${n}`.repeat(n === 4 ? 17e6 : 5e5), items: [{ b: n }] }))
   assert.ok((await consumed(await fileOf([first.layout], values))).join() === inHex(values).join())
 })
