@@ -10,7 +10,7 @@ export interface RangeReader {
   readonly deletionVector?: Uint8Array | undefined
   /** `isScattered`: the next read will not go on at `end`, so fetching further bytes is of no use. */
   read(start: number, end: number, isScattered?: boolean): Promise<Uint8Array>
-  /** Hands back bytes from `read` that are no longer used. A reader that owns their memory frees it. */
+  /** Hands back bytes from `read` that are no longer used. A reader that owns their memory frees or reuses it. */
   readonly spent?: (bytes: Uint8Array) => void
 }
 

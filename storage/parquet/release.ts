@@ -2,6 +2,8 @@
 
 /** Smaller buffers may lie in Node's pool, which is shared and cannot be released; they do not matter. */
 const releasedBytesMin = 256 * 1024
+/** From this size on, the allocator maps new pages for each buffer (ADR 40). */
+export const mappedBytesMin = 4 * 1024 * 1024
 
 /**
  * Frees the memory of `bytes` at once if it is large, instead of leaving it to the garbage collector: a flush uses several times its size

@@ -7,7 +7,7 @@ import type { DecodeFileOptions, DecodedFile } from '../parquet/decode.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { Slots } from '../tasks/slots.ts'
 import type { FilePlace, RowSource } from './places.ts'
-import { isDecodedJointly, isLargeAndForeign } from './table-files.ts'
+import { NOTHING_AHEAD, isDecodedJointly, isLargeAndForeign } from './table-files.ts'
 import type { Ahead, TableFiles } from './table-files.ts'
 
 /** Most jobs that wait for their files or for the Parquet workers. A flush waits behind them in the workers' queue. */
@@ -54,8 +54,8 @@ export class DecodeJobs {
       }
     }
     const job = (): Promise<DecodedFile> =>
-      this.#reading(source, files, async () => {
-        const inputs = await Promise.all(files.map(one => this.#files.open(source, one, ahead)))
+      this.#reading(source, files, async closers => {
+        const inputs = await Promise.all(files.map(one => this.#files.open(source, one, ahead, closers)))
         return await this.#parquet.decode({ ...options, file: inputs, ownsBytes: true })
       })
     return await (files.some(isLargeAndForeign) ? this.#foreignSlots.run(job) : job())
@@ -66,9 +66,9 @@ export class DecodeJobs {
     const known = this.#open.get(name)
     if (known !== undefined) return known
     const slices: DecodeFileOptions[] = []
-    const decoded = this.#reading(source, [file], async () => {
+    const decoded = this.#reading(source, [file], async closers => {
       const input = await this.#files
-        .open(source, file)
+        .open(source, file, NOTHING_AHEAD, closers)
         .then(async opened => (await this.#jointSlots.enter(), opened))
         .finally(() => this.#open.delete(name))
       try {
@@ -82,13 +82,16 @@ export class DecodeJobs {
     return { slices, decoded }
   }
 
-  async #reading<T>(source: RowSource, files: readonly FilePlace[], job: () => Promise<T>): Promise<T> {
+  async #reading<T>(source: RowSource, files: readonly FilePlace[], job: (closers: (() => void)[]) => Promise<T>): Promise<T> {
+    const closers: (() => void)[] = []
     try {
-      return await this.#slots.run(job)
+      return await this.#slots.run(() => job(closers))
     } catch (error) {
       // Drop what is cached of the files: the bytes may have been damaged on their way, or the file may be repaired.
       if (isLasting(error)) for (const file of files) this.#files.forget(source, file)
       throw error
+    } finally {
+      for (const close of closers) close()
     }
   }
 }

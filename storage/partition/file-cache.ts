@@ -2,6 +2,7 @@
  * Caches bytes of data files for all partitions and readers, within a byte budget. Ranges that are cached or being fetched are not fetched
  * again. Data files never change, so the bytes stay valid. What a read returns belongs to its caller.
  */
+import type { Clock } from '../env.ts'
 import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { tailBytes } from '../parquet/byte-source.ts'
@@ -9,6 +10,7 @@ import type { RangeReader } from '../parquet/byte-source.ts'
 import { release } from '../parquet/release.ts'
 import { FileGoneError } from './fetch-ahead.ts'
 import type { DataFile } from './fetch-ahead.ts'
+import { SpareBuffers } from './spare-buffers.ts'
 
 /** Bytes of one request. A connection to a store is slower than the decoder, so longer ranges are fetched in parallel. */
 export const PIECE_BYTES = 2 * 1024 * 1024
@@ -20,7 +22,7 @@ interface Piece {
   readonly start: number
   readonly end: number
   readonly bytes: Promise<Uint8Array>
-  /** Reference count: the cache, and reads that have not copied their part yet. */
+  /** Reference count: the cache, reads that have not copied their part yet, and jobs that hold the file. */
   holders: number
 }
 
@@ -31,9 +33,11 @@ export class FileCache {
   readonly #files = new Map<string, Piece[]>()
   /** Least recently used first. */
   readonly #pieces = new Set<Piece>()
+  readonly #spares: SpareBuffers
   #bytes = 0
 
-  constructor(store: ObjectStore, bytesMax: number) {
+  constructor(store: ObjectStore, bytesMax: number, clock?: Pick<Clock, 'schedule'>) {
+    this.#spares = new SpareBuffers(clock)
     this.#store = store
     this.bytesMax = bytesMax
   }
@@ -50,16 +54,7 @@ export class FileCache {
     for (const piece of pieces) piece.holders++
     this.#trim()
     try {
-      const parts = await Promise.all(pieces.map(piece => piece.bytes))
-      const copy = Buffer.allocUnsafeSlow(end - start)
-      let at = 0
-      for (const [i, piece] of pieces.entries()) {
-        const part = parts[i]!.subarray(start + at - piece.start, Math.min(end, piece.end) - piece.start)
-        copy.set(part, at)
-        at += part.length
-        if (start + at < piece.end) break
-      }
-      return new Uint8Array(copy.buffer, 0, at)
+      return this.#spares.join(await partsOf(pieces, start, end))
     } finally {
       pieces.forEach(letGo)
     }
@@ -75,6 +70,22 @@ export class FileCache {
       return new Uint8Array(await piece.bytes)
     } finally {
       letGo(piece)
+    }
+  }
+
+  /**
+   * Fetches a whole file, and returns a reader that copies ranges of it. Even if the file is evicted, that reader needs no further request
+   * until the function that is added to `closers` is called. Rejects as `read`.
+   */
+  async hold(file: DataFile, closers: (() => void)[]): Promise<RangeReader> {
+    const pieces = this.#cover(file, 0, file.size)
+    for (const piece of pieces) piece.holders++
+    closers.push(() => pieces.forEach(letGo))
+    this.#trim()
+    return {
+      size: (await partsOf(pieces, 0, file.size)).reduce((sum, { length }) => sum + length, 0),
+      read: async (start, end) => this.#spares.join(await partsOf(pieces, start, end)),
+      spent: bytes => this.#spares.keep(bytes),
     }
   }
 
@@ -101,6 +112,7 @@ export class FileCache {
         this.prefetch(file, end, until >= file.size ? until : until - (until % PIECE_BYTES))
         return bytes
       },
+      spent: bytes => this.#spares.keep(bytes),
     }
   }
 
@@ -155,6 +167,18 @@ export class FileCache {
     this.#bytes -= piece.end - piece.start + PIECE_OVERHEAD_BYTES
     letGo(piece)
   }
+}
+
+/** Returns views on the bytes [start, end) of pieces that follow each other. They end early if the object does. */
+async function partsOf(pieces: readonly Piece[], start: number, end: number): Promise<Uint8Array[]> {
+  const fetched = await Promise.all(pieces.map(piece => piece.bytes))
+  const parts: Uint8Array[] = []
+  for (const [i, piece] of pieces.entries()) {
+    if (piece.start >= end) break
+    parts.push(fetched[i]!.subarray(Math.max(0, start - piece.start), Math.min(end, piece.end) - piece.start))
+    if (piece.start + fetched[i]!.length < piece.end) break
+  }
+  return parts
 }
 
 function letGo(piece: Piece): void {

@@ -7,6 +7,7 @@ import { locateFiles } from '../delta/locate-files.ts'
 import type { SnapshotView, TableFile } from '../delta/snapshot.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
 import type { DeltaTable } from '../delta/table.ts'
+import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { tailBytesOf } from '../parquet/byte-source.ts'
 import type { ParquetInput } from '../parquet/byte-source.ts'
@@ -41,6 +42,7 @@ export interface TableFilesDependencies {
   readonly store: ObjectStore
   readonly parquet: Pick<ParquetCodec, 'offsetRange'>
   readonly tableOf: (shardId: ShardId) => Promise<DeltaTable | null>
+  readonly clock?: Pick<Clock, 'schedule'>
 }
 
 type Located = Pick<DeltaTable, 'location'>
@@ -61,7 +63,7 @@ export class TableFiles {
 
   constructor(deps: TableFilesDependencies, cacheBytes: number) {
     this.#deps = deps
-    this.#cache = new FileCache(deps.store, cacheBytes)
+    this.#cache = new FileCache(deps.store, cacheBytes, deps.clock)
   }
 
   /** Returns the table of a partition, with the commits of other writers up to about a second ago; null if there is no table. */
@@ -89,14 +91,19 @@ export class TableFiles {
     }
   }
 
-  /** Opens a file with its deletion vector, so that readers skip the rows that another program has deleted. */
-  async open(table: Located, file: FilePlace, ahead = NOTHING_AHEAD): Promise<ParquetInput> {
+  /**
+   * Opens a file with its deletion vector, so that readers skip the rows that another program has deleted. With `closers`, which the caller
+   * must call after its job, the job gets only the row groups that it needs of a shared file, and not a copy of all.
+   */
+  async open(table: Located, file: FilePlace, ahead = NOTHING_AHEAD, closers?: (() => void)[]): Promise<ParquetInput> {
     const data = this.#dataFile(table, file)
-    if (isReadWhole(file)) {
+    const held = closers !== undefined && data.size > PIECE_BYTES && isReadWhole(file) ? await this.#cache.hold(data, closers) : null
+    if (held === null && isReadWhole(file)) {
       if (file.deletionVector === null) return await this.#cache.whole(data)
       this.#cache.prefetch(data, 0, data.size)
     }
-    const reader = this.#cache.reader(data, ahead.bytes < AHEAD_BYTES_MIN ? 0 : ahead.bytes, file.isShared ? ahead.leftBytes : Infinity)
+    const aheadBytes = ahead.bytes < AHEAD_BYTES_MIN ? 0 : ahead.bytes
+    const reader = held ?? this.#cache.reader(data, aheadBytes, file.isShared ? ahead.leftBytes : Infinity)
     if (file.deletionVector === null) return reader
     const deletionVector = await readDeletionVector(this.#deps.store, table.location, file.deletionVector)
     if (deletionVector === null) throw new FileGoneError(`the deletion vector of ${file.path} is gone`)

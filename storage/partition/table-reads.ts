@@ -37,7 +37,7 @@ export interface TableReadsDependencies {
   readonly store: ObjectStore
   readonly parquet: Decoder & Pick<ParquetCodec, 'offsetRange' | 'findTimes'>
   readonly tableOf: (shardId: ShardId) => Promise<DeltaTable | null>
-  /** Without it, searches by time do not run in time slices. */
+  /** Without it, searches by time do not run in time slices, and spare buffers are not freed. */
   readonly clock?: SliceClock
   readonly options: TableReadsOptions
 }

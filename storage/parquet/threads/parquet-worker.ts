@@ -12,7 +12,7 @@ import { isLibraryTrap } from '../errors.ts'
 import { InlineParquet } from '../inline-parquet.ts'
 import { libraryMemoryBytes } from '../library-on-demand.ts'
 import { parquetJobs } from '../parquet-jobs.ts'
-import { isReleasable, release } from '../release.ts'
+import { isReleasable, mappedBytesMin, release } from '../release.ts'
 import type { Ask, BatchChunk, FromWorker, ToWorker } from './worker-messages.ts'
 
 if (parentPort === null) throw new Error('parquet-worker runs in a worker thread')
@@ -115,15 +115,23 @@ async function runJob(message: Job): Promise<void> {
 
 async function work({ job, name, options, files, batches }: Job): Promise<unknown> {
   const { priority, releasesFiles = false } = parquetJobs[name]
-  const toRelease = releasesFiles ? files.filter(file => file instanceof Uint8Array) : []
+  const afterwards: (() => void)[] = []
   const readers = files.map((file, index): RangeReader => {
-    if (file instanceof Uint8Array) return rangeReaderOf(file)
+    if (file instanceof Uint8Array) {
+      if (releasesFiles) afterwards.push(() => release(file))
+      return rangeReaderOf(file)
+    }
+    const spent = (bytes: Uint8Array): void => {
+      const { buffer: memory } = bytes
+      if (!file.reusesMemory || !(memory instanceof ArrayBuffer) || memory.byteLength < mappedBytesMin) release(bytes)
+      else send({ kind: 'spent', job, file: index, memory }, [memory])
+    }
     const read = async (start: number, end: number, isScattered = false): Promise<Uint8Array> => {
       const bytes = (await question(job, { kind: 'range', file: index, start, end, isScattered })) as Uint8Array
-      if (releasesFiles && isReleasable(bytes)) toRelease.push(bytes)
+      if (releasesFiles && isReleasable(bytes)) afterwards.push(() => spent(bytes))
       return bytes
     }
-    return { ...file, read, spent: release }
+    return { ...file, read, spent }
   })
   const result = await parquet.runWith(name, options, {
     files: priority === 'long' ? readers.map(readCourteously) : readers,
@@ -131,7 +139,7 @@ async function work({ job, name, options, files, batches }: Job): Promise<unknow
     pause: courtesy,
     write: async part => void (await question(job, { kind: 'write', part }, [part.bytes.buffer])),
   })
-  for (const bytes of toRelease) release(bytes)
+  for (const free of afterwards) free()
   return result
 }
 

@@ -12,6 +12,7 @@ import { avoidWrongCode } from '../../threads/compiler-flags.ts'
 import { endThread } from '../../threads/end-thread.ts'
 import { startThread } from '../../threads/start-thread.ts'
 import { ValueTooLongError } from '../../values/printed-bytes.ts'
+import { rangeReaderOf } from '../byte-source.ts'
 import { NotMergeableError, ParquetFormatError, UnsupportedColumnError } from '../errors.ts'
 import type { ParquetCodec } from '../parquet-codec.ts'
 import { JobRunner, parquetJobs } from '../parquet-jobs.ts'
@@ -215,7 +216,9 @@ class Thread {
     this.#worker.ref()
     const transfer: ArrayBuffer[] = []
     const files = job.files.map(file =>
-      file instanceof Uint8Array ? bytesFor(job, file, transfer) : { size: file.size, deletionVector: file.deletionVector },
+      file instanceof Uint8Array
+        ? bytesFor(job, file, transfer)
+        : { size: file.size, deletionVector: file.deletionVector, reusesMemory: job.ownsBytes && file.spent !== undefined },
     )
     const batches = job.prompt && bytesOf(job.batches) <= promptBytesMax ? this.#nextChunk(job, null, transfer) : null
     this.#send({ kind: 'job', job: job.id, name: job.name, options: job.options, files, batches }, transfer)
@@ -235,6 +238,9 @@ class Thread {
     switch (message.kind) {
       case 'ask':
         void this.#answer(job, message.ask, message.what)
+        return
+      case 'spent':
+        rangeReaderOf(job.files[message.file]!).spent?.(new Uint8Array(message.memory))
         return
       case 'result':
         this.#settled(job)

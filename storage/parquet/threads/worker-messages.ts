@@ -2,8 +2,13 @@
 import type { FilePart } from '../merge-bulk.ts'
 import type { JobName } from '../parquet-jobs.ts'
 
-/** A file as a message: its bytes, or its size. In the second case the worker requests ranges of it, by its index in the job. */
-export type WireFile = Uint8Array | { readonly size: number; readonly deletionVector: Uint8Array | undefined }
+/**
+ * A file as a message: its bytes, or its size. In the second case the worker requests ranges of it, by its index in the job. `reusesMemory`:
+ * its reader wants large ranges back once they are used.
+ */
+export type WireFile =
+  | Uint8Array
+  | { readonly size: number; readonly deletionVector: Uint8Array | undefined; readonly reusesMemory: boolean }
 
 export type ToWorker =
   /** `batches`: all batches of a small encode job, so that the worker need not request them. */
@@ -22,6 +27,7 @@ export type FromWorker =
   | { readonly kind: 'result'; readonly job: number; readonly value: unknown; readonly memoryBytes: number }
   | { readonly kind: 'failed'; readonly job: number; readonly error: WireError; readonly memoryBytes: number }
   | { readonly kind: 'kernel fault'; readonly fault: string }
+  | { readonly kind: 'spent'; readonly job: number; readonly file: number; readonly memory: ArrayBuffer }
   /** `range` is answered with the bytes, `batches` with the next chunk of them or null at the end. */
   | { readonly kind: 'ask'; readonly job: number; readonly ask: number; readonly what: Ask }
 

@@ -65,3 +65,21 @@ test('a failure is not kept, and an object that is too short or gone is noticed'
   await store.delete([file.key])
   await assert.rejects(read(5 * MiB, 6 * MiB), FileGoneError)
 })
+
+test('a file that a job holds needs no further request when it is evicted, and is freed afterwards', async () => {
+  const { store, cache } = await scene(4 * MiB)
+  const closers = []
+  const reader = await cache.hold(file, closers)
+  cache.forget('t/')
+  for (const [start, end] of [
+    [file.size - 100, file.size],
+    [0, 2 * MiB],
+    [2 * MiB, 2 * MiB + 1],
+    [3 * MiB - 1, 9 * MiB + 1],
+  ])
+    assert.ok(content.subarray(start, end).equals(await reader.read(start, end)))
+  assert.equal(store.fetched, file.size)
+  for (const close of closers) close()
+  await assert.rejects(reader.read(0, MiB))
+  assert.equal((await cache.hold({ ...file, size: file.size + 5 }, [])).size, file.size)
+})
