@@ -6,13 +6,13 @@
  */
 import { ParquetFormatError } from '../errors.ts'
 import type { RowSpan } from '../parquet-library.ts'
-import { release } from '../release.ts'
+import { release, releaseArrays } from '../release.ts'
 import { dataPage, dataPageV2, encoding, orFormatError, pageHeader, pageType } from './column-reader.ts'
 import { readHybrid } from './encodings.ts'
 import { flag, nested, structOf } from './footer-structs.ts'
 import { columnChunk, columnMeta, concatenate, magic } from './footer.ts'
 import type { ColumnChunk } from './footer.ts'
-import { isReadableCodec, plainBody } from './page-codec.ts'
+import { isReadableCodec, pagesOf, plainBody } from './page-codec.ts'
 import { i32Field, i64Field, numberField, patched, readThriftPrefix, structField, thriftType, writeThriftStruct } from './thrift-compact.ts'
 import type { ThriftStruct } from './thrift-compact.ts'
 
@@ -133,6 +133,31 @@ export function rowsIn(
   let begun = 0
   for (let i = 0; i < entries; i++) if (levels[i] === 0) begun++
   return { begun, beginsWithRow: levels[0] === 0 }
+}
+
+/**
+ * The highest definition level in a column chunk, without decoding its values. Returns Infinity if this reader cannot decode the levels.
+ * Throws as `rowsIn`.
+ */
+export function highestLevelIn(chunk: ColumnChunk, bytes: Uint8Array, leaf: { definitionMax: number; repetitionMax: number }): number {
+  const codec = numberField(structField(chunk.struct, columnChunk.metaData)!, columnMeta.codec) ?? -1
+  if (!isReadableCodec(codec)) return Infinity
+  let highest = 0
+  for (const { struct, body } of pagesOf(bytes)) {
+    const entries = levelsIn(struct)
+    if (entries <= 0) continue
+    if (entries > PAGE_LEVELS_MAX) throw new RangeError(`a page has more than ${PAGE_LEVELS_MAX} items`)
+    const plain = plainBody(struct, body, codec)
+    const parts = struct.has(pageHeader.dataV2) ? dataPageV2(struct, plain) : dataPage(struct, plain, leaf)
+    if (parts === null) return Infinity
+    const levels = new Uint8Array(entries)
+    readHybrid(plain, parts.definitionAt, parts.valuesAt, 32 - Math.clz32(leaf.definitionMax), entries, levels, 0)
+    // A Buffer searches natively.
+    const searched = Buffer.from(levels.buffer)
+    for (let level = leaf.definitionMax; level > highest; level--) if (searched.includes(level)) highest = level
+    releaseArrays(levels)
+  }
+  return highest
 }
 
 /** The number of levels of a data page; -1 for other pages. */

@@ -2,7 +2,8 @@
  * A *section* is a span of a row group at which each typed column begins a page, as `typed-chunks.ts` writes them. A consumer that needs a
  * part of a row group then decodes only its sections. Nothing in the file states them, so they are found from the pages.
  */
-import { repetitionOf } from '../../values/repeats.ts'
+import { isRepeatedStep, repetitionOf } from '../../values/repeats.ts'
+import { pathName } from '../../values/value-fields.ts'
 import type { RowSpan } from '../parquet-library.ts'
 import { rowsIn } from './chunk-pages.ts'
 import { orFormatError, pageHeader, pageType } from './column-reader.ts'
@@ -42,11 +43,14 @@ export function sectionsOf(group: RowGroup, leaves: readonly TypedLeaf[], bytesO
   const pattern = template === undefined ? null : pagesIn(template, bytesOf(template), 0)
   if (pattern === null || pattern.data.length < 2 || rowsOf(pattern.data) !== group.rows) return null
   const byChunk = new Map([[template!, pattern]])
+  const byList = new Map<string, Pages>()
   for (const leaf of leaves) {
     const chunk = chunkOf(group, leaf)
-    const pages = chunk === undefined ? null : pagesIn(chunk, bytesOf(chunk), repetitionOf(leaf.path))
+    const list = pathName(leaf.path.slice(0, leaf.path.findLastIndex(isRepeatedStep) + 1))
+    const pages = chunk === undefined ? null : pagesIn(chunk, bytesOf(chunk), repetitionOf(leaf.path), byList.get(list))
     if (pages?.data.length !== pattern.data.length || pages.data.some(({ rows }, i) => rows !== pattern.data[i]!.rows)) return null
     byChunk.set(chunk!, pages)
+    byList.set(list, pages)
   }
   const sections: Section[] = []
   const step = Math.ceil(pattern.data.length / sectionsMax)
@@ -62,20 +66,27 @@ function rowsOf(pages: readonly DataPage[]): number {
   return pages.reduce((sum, { rows }) => sum + rows, 0)
 }
 
-/** Returns null unless all data pages are of version 1 and begin with a row. */
-function pagesIn(chunk: ColumnChunk, bytes: Uint8Array, repetitionMax: number): Pages | null {
+/**
+ * Returns null unless all data pages are of version 1 and begin with a row. `sibling`: the pages of another leaf of the same innermost list.
+ * That has the same repetition levels, so pages with the same entries need not be decompressed to count their rows.
+ */
+function pagesIn(chunk: ColumnChunk, bytes: Uint8Array, repetitionMax: number, sibling?: Pages): Pages | null {
   return orFormatError(chunk.column, () => {
     const data: DataPage[] = []
     let dictionary: Uint8Array | null = null
     let at = 0
+    let isLikeSibling = true
     for (const { struct, body, originalBytes } of pagesOf(bytes)) {
       const page = bytes.subarray(at, (at += originalBytes))
       const header = structField(struct, pageHeader.data)
       if (numberField(struct, pageHeader.type) === pageType.dictionary && page.length === at) dictionary = page
       else {
-        const found = header === undefined ? null : rowsIn({ struct, body }, { chunk, repetitionMax })
-        if (found?.beginsWithRow !== true) return null
-        data.push({ bytes: page, entries: numberField(header!, 1)!, rows: found.begun })
+        if (header === undefined) return null
+        const [entries, same] = [numberField(header, 1)!, sibling?.data[data.length]]
+        isLikeSibling &&= same !== undefined && same.entries === entries
+        const found = isLikeSibling ? { begun: same!.rows, beginsWithRow: true } : rowsIn({ struct, body }, { chunk, repetitionMax })
+        if (!found.beginsWithRow) return null
+        data.push({ bytes: page, entries, rows: found.begun })
       }
     }
     return { dictionary, data }

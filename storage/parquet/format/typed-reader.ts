@@ -13,7 +13,6 @@ import type { TypedRows } from '../../values/typed-columns.ts'
 import { isJsonTemplate } from '../../values/value-formats.ts'
 import type { BytesView } from '../arrow-views.ts'
 import { isValid } from '../arrow-views.ts'
-import { releaseArrays } from '../release.ts'
 import {
   countBelow,
   dataPage,
@@ -81,18 +80,6 @@ export function readTypedRows(
     values.push(read)
   }
   return { hasTemplates: hasTemplates(footer), leaves: values, from: 0, ...templates }
-}
-
-/** The highest definition level of a leaf in a row group; undefined if this reader cannot decode it. */
-export function highestLevelOf(leaf: TypedLeaf, group: RowGroup, bytesOf: (chunk: ColumnChunk) => Uint8Array): number | undefined {
-  const chunk = chunkOf(group, leaf)!
-  const values = orFormatError(chunk.column, () => valuesOf(leaf, group.rows, chunk, bytesOf(chunk), false))
-  if (values === null) return undefined
-  const { levels, words, starts, ends } = values
-  let level = leaf.path.length
-  while (level > 0 && !Buffer.from(levels.buffer, levels.byteOffset, levels.length).includes(level)) level--
-  releaseArrays(levels, words, starts, ends)
-  return level
 }
 
 function valuesOf(

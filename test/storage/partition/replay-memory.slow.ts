@@ -96,7 +96,7 @@ test('concurrent, slow and cancelled consumers get only their own bytes', async 
       upTo(6).map(file => (file % 2 === 0 ? [100 - file, 9] : [9, 80 + file])),
     ),
   ]
-  const { join } = SpareBuffers.prototype
+  const join = Reflect.get(SpareBuffers.prototype, 'join')
   let reused = 0
   t.mock.method(SpareBuffers.prototype, 'join', function (parts) {
     const before = this.bytes
@@ -113,7 +113,8 @@ test('concurrent, slow and cancelled consumers get only their own bytes', async 
     const pool = new ParquetWorkers({ threads: 1 })
     pools.push(pool)
     const [file] = [request.file].flat()
-    const read = (start: number, end: number) => file.read(start, end).finally(() => end - start > MiB && setImmediate(() => pool.close()))
+    const read = (start: number, end: number) =>
+      file.read(start, end).finally(() => end - start > MiB && setImmediate(() => void pool.close()))
     return pool.decode({ ...request, file: { ...file, read } })
   }
   t.after(() => Promise.all(pools.map(pool => pool.close())))

@@ -7,8 +7,9 @@ import protobuf from 'protobufjs'
 import { encodeBatch } from '../../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../../storage/objects/keys.ts'
 import { arraysOf, writeColumns } from '../../../../storage/parquet/foreign/other-columns.ts'
-import { footerOf } from '../../../../storage/parquet/format/footer.ts'
+import { columnChunk, columnMeta, footerOf } from '../../../../storage/parquet/format/footer.ts'
 import { printedLeaves } from '../../../../storage/parquet/format/printed-leaves.ts'
+import { structField, thriftType } from '../../../../storage/parquet/format/thrift-compact.ts'
 import { InlineParquet } from '../../../../storage/parquet/inline-parquet.ts'
 import type { Layout } from '../../../../storage/values/layout/layout.ts'
 import { plainFile } from '../../parquet/sample-records.ts'
@@ -101,6 +102,21 @@ test('a replay decodes a leaf without values only if it alone shows a struct or 
   const names = leaves.map(({ path }) => path.join('.')).filter(name => /^(part|spare)/.test(name))
   assert.deepEqual(names, ['part.x', 'part.z.(list).element', 'part.w'])
   assert.deepEqual(await consumed(file), inHex(values))
+})
+
+test('a wrong count of nulls hides no value', async () => {
+  const values = [first.write({ id: 'a', items: [{ b: 1 }], part: { x: 1 } }), first.write({ id: 'b' })]
+  const file = await fileOf([first.layout], values)
+  const footer = footerOf(file)
+  const [group] = footer.rowGroups
+  const printed = () => printedLeaves(footer, group!, ({ start, end }) => file.subarray(start, end)).map(({ path }) => path.join('.'))
+  const before = printed()
+  for (const { struct } of group!.chunks) {
+    const meta = structField(struct, columnChunk.metaData)!
+    meta.set(columnMeta.statistics, { type: thriftType.struct, value: new Map([[3, meta.get(columnMeta.values)!]]) })
+  }
+  assert.ok(before.includes('part.x'))
+  assert.deepEqual(printed(), before)
 })
 
 test('a file of another writer comes back, and its row without a template has all its lists', async () => {
