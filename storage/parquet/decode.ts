@@ -9,14 +9,16 @@ import { BatchBuilder } from '../../protocol/records/encoder.ts'
 import { isValid } from './arrow-views.ts'
 import { isAscending } from './ascending.ts'
 import { batchBytesTargetDefault } from './batch-sizes.ts'
+import { readFooter } from './byte-source.ts'
 import type { RangeReader } from './byte-source.ts'
 import { unescapeKey } from './header-keys.ts'
 import { RowGroupCache } from './row-group-cache.ts'
-import { forEachOrdered, openFile } from './ordered-rows.ts'
+import { fileWith, forEachOrdered } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import { fitsTimestamp, plainRun } from './plain-run.ts'
 import type { PlainRun } from './plain-run.ts'
 import { ProducerCodecs } from './producer-codec.ts'
+import { recentFooter } from './recent-footers.ts'
 import type { RowGroupReader } from './row-group-reader.ts'
 import { lengthAt, offsetAt, timestampMsAt, timestampTypeAt } from './row-view.ts'
 import type { RowView } from './row-view.ts'
@@ -76,6 +78,10 @@ export async function decodeSlices(reader: RangeReader, slices: readonly DecodeF
   }
   for (const group of cachedGroups.values()) group.drop()
   return decoded
+}
+
+async function openFile(reader: RangeReader): Promise<OpenFile> {
+  return fileWith(reader, await readFooter(reader, recentFooter))
 }
 
 async function decodeOpen(files: readonly OpenFile[], options: DecodeFileOptions): Promise<DecodedFile> {

@@ -80,7 +80,11 @@ export interface OpenFile {
 
 /** Throws ParquetFormatError, and whatever the reader rejects with. */
 export async function openFile(reader: RangeReader): Promise<OpenFile> {
-  const footer = await readFooter(reader, outlineFooter)
+  return fileWith(reader, await readFooter(reader, outlineFooter))
+}
+
+/** Like `openFile`, for a footer that has been read. */
+export function fileWith(reader: RangeReader, footer: ParquetFooter): OpenFile {
   const { deletionVector } = reader
   const slices = slicesIn(footer)
   return {

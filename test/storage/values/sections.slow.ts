@@ -66,6 +66,19 @@ test('small pages of another writer make few sections, since each one decodes th
   assert.deepEqual(await read(file, { fromOffset: 6 }), { values: values.slice(6), done: true })
 })
 
+test('the leaves of one list come back, whether or not their pages end together', async () => {
+  const itemsOf = (id: number) => Array.from({ length: 1 + (id % 3) }, (_, n) => ({ n, text: `${id} `.repeat(id % 20), tags: [id, n] }))
+  const values = Array.from({ length: 100 }, (_, id) => JSON.stringify({ id, items: itemsOf(id) }))
+  const own = await encode(parquet, values)
+  assert.equal(typedSchemaOf(footerOf(own)).leaves.length, 4)
+  for (const pageBytes of [1, 100]) {
+    const properties = new WriterPropertiesBuilder().setDictionaryEnabled(false).setWriteBatchSize(1).setDataPageSizeLimit(pageBytes)
+    const file = writeParquet(readParquet(own), properties.build())
+    if (pageBytes === 1) assert.equal(sectionStarts(file).length, 15)
+    assert.deepEqual(await read(file, { fromOffset: 6 }), { values: values.slice(6), done: true })
+  }
+})
+
 test('strings come back from dictionaries, between nulls and empty lists', async () => {
   const names = ['', 'a', 'eight by', 'é', 'long '.repeat(40)]
   const values = Array.from({ length: 300 }, (_, n) =>
