@@ -109,6 +109,11 @@ export function heartbeatKey(incarnation: Incarnation): string {
   return `${heartbeatPrefix}${incarnation}`
 }
 
+/** Written while a heartbeat is late, in case the store has locked its key; a hint. It follows the heartbeat in listings. */
+export function spareHeartbeatKey(incarnation: Incarnation): string {
+  return `${heartbeatKey(incarnation)}.spare`
+}
+
 /** Produce requests on their way to another zone. They are deleted by age, and no recovery reads them. */
 export const parcelPrefix = 'parcels/'
 

@@ -60,7 +60,7 @@ export function memberOptions(config: Config, { main }: Providers = noProviders)
 
 /** Creates the cluster member, which has not joined the cluster yet. */
 export function openMember(
-  { env, store, journal, observer, registration }: EngineDependencies,
+  { env, store, locksKeys, journal, observer, registration }: EngineDependencies,
   config: Config,
   providers: Providers,
   metrics: Metrics,
@@ -72,6 +72,7 @@ export function openMember(
   return new ClusterMember({
     env,
     store,
+    locksKeys,
     journal,
     options: memberOptions(config, providers),
     areThreadsBusy,

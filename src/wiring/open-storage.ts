@@ -9,6 +9,7 @@ import type { Env } from '../../storage/env.ts'
 import type { Registration } from '../../storage/journal/cluster-changes.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { topicOfShard } from '../../storage/journal/shards.ts'
+import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import type { ObjectStore, StoreError } from '../../storage/objects/object-store.ts'
 import type { WatchedStore } from '../../storage/objects/watched-store.ts'
 import { ParquetWorkers } from '../../storage/parquet/threads/parquet-workers.ts'
@@ -107,7 +108,19 @@ export interface Storage {
 
 /** Joins the cluster and recovers the topics that this broker leads. `onFenced` is called when this process is replaced. */
 export async function openStorage(
-  { config, origins, env, log, metrics, refusal, probe, refusedSegmentBytes, providers = noProviders, openWorkers }: BrokerParts,
+  {
+    config,
+    origins,
+    env,
+    log,
+    store: main,
+    metrics,
+    refusal,
+    probe,
+    refusedSegmentBytes,
+    providers = noProviders,
+    openWorkers,
+  }: BrokerParts,
   stack: StoreStack,
   registration: Registration,
   observer: EngineObserver,
@@ -128,8 +141,9 @@ export async function openStorage(
     clusterId: () => journal.state.clusterId,
     journalState: () => journal.state,
   })
+  const locksKeys = (): boolean => bucketOf(main)?.signs.locksKeys === true
   const journal: Journal = await besideProbe(probe, signal =>
-    Journal.open(store, env, { isReadOnly, isStoreFull: refusal?.kind === 'full' }, signal),
+    Journal.open(store, env, { isReadOnly, isStoreFull: refusal?.kind === 'full', locksKeys }, signal),
   )
   const pool = { threads: config['table.worker.threads'], separatesForeignFiles: true }
   const workers = openWorkers?.(pool) ?? new ParquetWorkers(pool)
@@ -170,6 +184,7 @@ export async function openStorage(
     const deps: EngineDependencies = {
       env,
       store,
+      locksKeys: stack.locksKeys,
       maintenanceStore: stack.tablesFor('maintenance'),
       journal,
       workers,

@@ -4,6 +4,7 @@
  */
 import type { Env } from '../../storage/env.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
+import type { ServerSigns } from '../../storage/objects/bucket/server-signs.ts'
 import { metered } from '../../storage/objects/metered-store.ts'
 import type { StoreCause, StoreObservation } from '../../storage/objects/metered-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -30,6 +31,8 @@ export interface StoreStack {
   readonly store: WatchedStore
   readonly lanes: LaneStores
   readonly budget: WriteBudget | undefined
+  /** Whether the main store or a lane store is known to lock its keys (`ServerSigns.locksKeys`). */
+  readonly locksKeys: () => boolean
   /** Returns a view for the keys of tables, whose requests count under `cause`. It does not reach lane stores. */
   tablesFor(cause: StoreCause): ObjectStore
 }
@@ -41,11 +44,16 @@ export function openStoreStack({ config, env, metrics, store: main, providers = 
     // Tries that the store turns away must not slow the lane down after it has recovered.
     if (request.outcome !== 'throttled' && request.outcome !== 'unavailable') budget?.count(request)
   }
+  const signs = new Set<ServerSigns>()
   const lanes = openLaneStores(main, config, env, one => {
     const bucket = bucketOf(one)
-    if (bucket !== null) bucket.observeUpkeep = metrics.store.operation
+    if (bucket !== null) {
+      bucket.observeUpkeep = metrics.store.operation
+      signs.add(bucket.signs)
+    }
     return metered(one, env.clock, observe)
   })
   const store = new WatchedStore(lanes, env.clock, () => lanes.own?.silentMs ?? 0)
-  return { store, lanes, budget, tablesFor: cause => store.over(metered(main, env.clock, observe, cause)) }
+  const locksKeys = (): boolean => signs.values().some(one => one.locksKeys)
+  return { store, lanes, budget, locksKeys, tablesFor: cause => store.over(metered(main, env.clock, observe, cause)) }
 }

@@ -66,6 +66,8 @@ export interface PeerNetwork {
 export interface MemberDependencies {
   readonly env: Env
   readonly store: ObjectStore
+  /** As in `EngineDependencies`. */
+  readonly locksKeys?: (() => boolean) | undefined
   readonly journal: Journal
   readonly options: MemberOptions
   readonly observer: MemberObserver

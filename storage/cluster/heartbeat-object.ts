@@ -4,7 +4,7 @@ import type { BundleId } from '../journal/cluster-changes.ts'
 import { jsonFields } from '../journal/json-fields.ts'
 import type { JsonFields } from '../journal/json-fields.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { heartbeatKey } from '../paths.ts'
+import { heartbeatKey, spareHeartbeatKey } from '../paths.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 
 /** Bytes per second, in and out. */
@@ -70,6 +70,17 @@ export async function writeHeartbeat(
 export async function readHeartbeat(store: ObjectStore, incarnation: Incarnation): Promise<string | null> {
   const bytes = await store.get(heartbeatKey(incarnation), BYTES_MAX)
   return bytes === null ? null : new TextDecoder().decode(bytes)
+}
+
+/**
+ * Returns when the spare heartbeat was written, by the store's clock; null unless it is newer than the heartbeat. It uses a listing, which
+ * neither takes a lock nor waits for one. Throws StoreErrors.
+ */
+export async function spareHeartbeatMs(store: ObjectStore, incarnation: Incarnation): Promise<number | null> {
+  const listed = await store.list(heartbeatKey(incarnation), { limit: 2 })
+  const writtenMs = (key: string): number => listed.find(object => object.key === key)?.modifiedMs ?? -Infinity
+  const spareMs = writtenMs(spareHeartbeatKey(incarnation))
+  return spareMs > writtenMs(heartbeatKey(incarnation)) ? spareMs : null
 }
 
 /** Adds the traffic of brokers to `reports`. Throws StoreErrors. */

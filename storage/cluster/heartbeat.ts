@@ -1,10 +1,14 @@
 /**
  * Renews the heartbeat of this process while it has peers, and says in it whether the process is *stuck*: unable to write its lane or read
  * the journal.
+ *
+ * A store that locks keys can block the heartbeat for minutes while all other writes succeed. So a renewal that is late there also writes
+ * a *spare heartbeat*, an empty object under a second key, which counts as a sign of life (ADR 210).
  */
 import { isLive } from '../journal/cluster-state.ts'
-import { heartbeatKey } from '../paths.ts'
+import { heartbeatKey, spareHeartbeatKey } from '../paths.ts'
 import { Alarm } from '../tasks/alarm.ts'
+import { within } from '../tasks/timeout.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 import type { MemberContext } from './context.ts'
 import { writeHeartbeat } from './heartbeat-object.ts'
@@ -30,6 +34,7 @@ export class Heartbeat {
   readonly #alarm: Alarm
   #count = 0
   #inflight = 0
+  #sparesInflight = 0
   #dueMs = Infinity
   #renewedMs = -Infinity
   #tookMs = 0
@@ -40,6 +45,7 @@ export class Heartbeat {
   /** The write that waits for `#freeMs`. */
   #next: Promise<boolean> | null = null
   #isStuck = false
+  #hasSpare = false
 
   constructor(deps: HeartbeatConfig) {
     this.#deps = deps
@@ -89,7 +95,9 @@ export class Heartbeat {
 
   /** Deletes the heartbeat of a fenced process, which may have written it after its lane was retired. Never rejects. */
   async remove(): Promise<void> {
-    if (this.#count > 0) await this.#deps.store.delete([heartbeatKey(this.#deps.incarnation)]).catch(() => undefined)
+    const { store, incarnation } = this.#deps
+    const keys = [heartbeatKey(incarnation), ...(this.#hasSpare ? [spareHeartbeatKey(incarnation)] : [])]
+    if (this.#count > 0) await store.delete(keys).catch(() => undefined)
   }
 
   async #writeWhenFree(): Promise<boolean> {
@@ -101,6 +109,41 @@ export class Heartbeat {
   }
 
   async #write(): Promise<boolean> {
+    const { env, locksKeys, options, signal } = this.#deps
+    const written = this.#writeHeartbeat()
+    if (locksKeys?.() !== true) return await written
+    if ((await within(env.clock, options.session.intervalMs / 2, written, signal)) === true) return true
+    const spare = this.#writeSpare()
+    return await Promise.race([written.then(isWritten => isWritten || spare), spare.then(isWritten => isWritten || written)])
+  }
+
+  async #writeSpare(): Promise<boolean> {
+    const { env, store, journal, incarnation, signal } = this.#deps
+    if (this.#sparesInflight >= INFLIGHT_MAX || signal.aborted) return false
+    const startedMs = env.clock.monotonic()
+    this.#hasSpare = true
+    this.#sparesInflight++
+    try {
+      await store.put(spareHeartbeatKey(incarnation), [])
+    } catch {
+      // If the heartbeat fails too, its error is logged.
+      return false
+    } finally {
+      this.#sparesInflight--
+    }
+    this.#noteRenewal(startedMs)
+    if (!isLive(journal.state, incarnation)) await this.remove()
+    return true
+  }
+
+  #noteRenewal(startedMs: number): void {
+    const { env, options } = this.#deps
+    const nowMs = env.clock.monotonic()
+    if (nowMs - this.#renewedMs > 2 * options.session.intervalMs) this.#steadySinceMs = nowMs
+    this.#renewedMs = Math.max(this.#renewedMs, startedMs)
+  }
+
+  async #writeHeartbeat(): Promise<boolean> {
     const { env, store, journal, incarnation, options, traffic, lost, hearing, observer, signal } = this.#deps
     const { intervalMs } = options.session
     if (this.#inflight >= INFLIGHT_MAX || signal.aborted) return false
@@ -117,10 +160,8 @@ export class Heartbeat {
         durable: this.#deps.committedSeq(),
         stuck: this.#stuckBytes(),
       })
-      const nowMs = env.clock.monotonic()
-      this.#tookMs = nowMs - startedMs
-      if (nowMs - this.#renewedMs > 2 * intervalMs) this.#steadySinceMs = nowMs
-      this.#renewedMs = Math.max(this.#renewedMs, startedMs)
+      this.#tookMs = env.clock.monotonic() - startedMs
+      this.#noteRenewal(startedMs)
       if (!isLive(journal.state, incarnation)) await this.remove()
       return true
     } catch (err) {

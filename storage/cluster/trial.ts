@@ -8,6 +8,7 @@ import { stepsBefore, writeTrial } from '../lane/trial-writes.ts'
 import type { LaneId } from '../lane/types.ts'
 import { within } from '../tasks/timeout.ts'
 import type { MemberContext } from './context.ts'
+import { readHeartbeat } from './heartbeat-object.ts'
 
 export interface StuckPeer {
   readonly broker: IncarnationRecord
@@ -51,7 +52,7 @@ async function trialInSteps(context: MemberContext, peer: LaneId, bytes: number,
 
 /** Makes a successor's requests within `ms`: a read of the journal, a small write to the peer's lane, and `bytes` to this broker's lane. */
 async function trial(
-  { env, store, journal, incarnation, signal }: MemberContext,
+  { env, store, locksKeys, journal, incarnation, signal }: MemberContext,
   peer: LaneId,
   bytes: number,
   ms: number,
@@ -59,7 +60,9 @@ async function trial(
   const own = journal.state.incarnations.get(incarnation)!
   const over = new AbortController()
   const write = (lane: LaneId, size: number): Promise<boolean> => writeTrial(store, env, lane, size, over.signal)
-  const requests = Promise.all([write(peer, 1), write(own, bytes), journal.poll().then(() => true)])
+  // While a MinIO host hangs, polls and writes are fast, but the reads of a recovery are not.
+  const reads = locksKeys?.() === true ? [readHeartbeat(store, peer.incarnation).then(() => true)] : []
+  const requests = Promise.all([write(peer, 1), write(own, bytes), journal.poll().then(() => true), ...reads])
   const results = await within(env.clock, ms, requests, signal)
   over.abort()
   return results?.every(Boolean) === true

@@ -17,7 +17,7 @@ import type { Incarnation } from '../types.ts'
 import { peersOf } from './context.ts'
 import type { MemberContext } from './context.ts'
 import { fence } from './fence.ts'
-import { readHeartbeat, stuckIn, trafficOf } from './heartbeat-object.ts'
+import { readHeartbeat, spareHeartbeatMs, stuckIn, trafficOf } from './heartbeat-object.ts'
 import type { Traffic } from './heartbeat-object.ts'
 import { Loads } from './loads.ts'
 import { outperforms } from './trial.ts'
@@ -44,6 +44,10 @@ class Watch {
   silentMs = 0
   /** Whether a renewal was seen since the watch began. */
   hasRenewed = false
+  /** When the last spare heartbeat that was seen was written. */
+  #spareMs: number | null = null
+  /** Whether the last sign of life was a spare heartbeat, so that `heartbeat` is outdated. */
+  #isOutdated = false
   #seenMs = -Infinity
   #hasMissed = false
   #checkedMs: number | null = null
@@ -75,16 +79,19 @@ class Watch {
   }
   /** The bytes that wait for the broker's lane, if a recent heartbeat says that it is stuck; otherwise null. */
   get stuckBytes(): number | null {
-    return this.isOverdue || this.#hasMissed ? null : stuckIn(this.heartbeat)
+    return this.isOverdue || this.#hasMissed || this.#isOutdated ? null : stuckIn(this.heartbeat)
   }
 
-  /** Records a check. `heartbeat` is undefined if the read failed. `counts` is false if the watcher could not write. */
-  saw(heartbeat: string | null | undefined, counts: boolean, nowMs: number): void {
-    const isNew = typeof heartbeat === 'string' && heartbeat !== this.heartbeat
-    const isGood = heartbeat !== undefined && counts
+  /** Records a check. `heartbeat` and `spareMs` are undefined if their request failed. `counts` is false if the watcher could not write. */
+  saw(heartbeat: string | null | undefined, spareMs: number | null | undefined, counts: boolean, nowMs: number): void {
+    const hasChanged = typeof heartbeat === 'string' && heartbeat !== this.heartbeat
+    const isNew = hasChanged || (typeof spareMs === 'number' && spareMs !== this.#spareMs)
+    const isGood = heartbeat !== undefined && spareMs !== undefined && counts
+    if (hasChanged) this.heartbeat = heartbeat
+    this.#spareMs = spareMs ?? this.#spareMs
     if (isNew) {
-      this.heartbeat = heartbeat
       this.hasRenewed = this.#seenMs !== -Infinity
+      this.#isOutdated = !hasChanged
     }
     // After an outage, a pause or a sudden slowdown, the count starts again.
     const gapMs = nowMs - this.#seenMs
@@ -150,14 +157,18 @@ export class Watcher {
   }
 
   async #check(watches: readonly Watch[]): Promise<void> {
-    const { env, store, renew, wake, signal } = this.#deps
+    const { env, store, locksKeys, renew, wake, signal } = this.#deps
     const patiences = watches.filter(watch => watch.isOverdue).map(watch => watch.patienceMs)
     // A store that accepts no writes silences all brokers. Test that now, because this broker's heartbeat interval may be too long to
     // notice.
     const counts = patiences.length === 0 || (await within(env.clock, Math.min(...patiences), renew(), signal)) === true
     const check = async (watch: Watch): Promise<void> => {
-      const heartbeat = await within(env.clock, watch.patienceMs, readHeartbeat(store, watch.broker.incarnation), signal)
-      watch.saw(heartbeat, counts, env.clock.monotonic())
+      const { incarnation } = watch.broker
+      const patiently = <T>(request: Promise<T>): Promise<T | undefined> => within(env.clock, watch.patienceMs, request, signal)
+      const spare = watch.isOverdue && locksKeys?.() === true ? patiently(spareHeartbeatMs(store, incarnation)) : null
+      const heartbeat = await patiently(readHeartbeat(store, incarnation))
+      const spareMs = spare && (await spare)
+      watch.saw(heartbeat, spareMs, counts, env.clock.monotonic())
       if (watch.isOverdue && !watch.hasRenewed && !signal.aborted) wake?.(watch.broker)
     }
     if (!signal.aborted) await Promise.all(watches.map(check))

@@ -77,6 +77,8 @@ export interface EngineObserver {
 export interface EngineDependencies {
   readonly env: Env
   readonly store: ObjectStore
+  /** Whether a failed host of the store can leave a key locked, as in MinIO. Default: false. */
+  readonly locksKeys?: (() => boolean) | undefined
   /** The same store for the maintenance of tables, if its requests are to be counted separately. */
   readonly maintenanceStore?: ObjectStore
   readonly journal: Journal

@@ -148,7 +148,10 @@ export class StorageEngine implements PartitionHost {
       options: deps.options.lane,
       uplink,
       observer: {
-        segmentWritten: (...args) => observer.lane.segmentWritten(...args),
+        segmentWritten: (bytes, batches, millis) => {
+          observer.lane.segmentWritten(bytes, batches, millis)
+          lockedSegments.noteWrite(millis)
+        },
         segmentRetried: cause => {
           observer.lane.segmentRetried(cause)
           if (isFull(cause)) this.#makeRoom()
@@ -157,6 +160,8 @@ export class StorageEngine implements PartitionHost {
       },
       log: (level, message, fields) => (level === 'info' ? observer.info(message, fields) : observer.warn(message, fields)),
       onFenced: () => this.#onFenced('another broker process took over the lane'),
+      locksKeys: deps.locksKeys,
+      onLate: () => lockedSegments.watch(),
       onTooLarge: (bytes, error) => {
         if (!this.#fenced) this.refusedSegmentBytes = bytes
         this.#onFenced(error.message)

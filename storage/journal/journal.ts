@@ -39,6 +39,11 @@ export interface JournalOptions {
   readonly isReadOnly?: boolean
   /** The reason for `isReadOnly` is a full store. */
   readonly isStoreFull?: boolean
+  /**
+   * Whether the store locks a key for each read, also a missing one. A lock that a failed host leaves on the next entry would block every
+   * append, so polls then list an entry before they read it (ADR 211).
+   */
+  readonly locksKeys?: () => boolean
   readonly createOnce?: Omit<CreateOnceOptions, 'signal' | 'onRetry' | 'winnerBytesMax'>
 }
 
@@ -199,7 +204,7 @@ export class Journal {
 
   /**
    * Reads the entries that other processes have appended, at least those that were durable before the call. Returns their number. Takes one
-   * GET if there are none, and a listing every few minutes if the journal is trimmed. Throws StoreError.
+   * request if there are none, and a listing every few minutes if the journal is trimmed. Throws StoreError.
    */
   async poll(): Promise<number> {
     const { version } = this.#state
@@ -252,7 +257,7 @@ export class Journal {
     const unchecked: NumberedEntry[] = []
     // The state may advance meanwhile, by an append or by `adopt`.
     let next = this.#state.version + 1
-    for await (const { version, entry } of this.#log.entriesAfter(next - 1)) {
+    for await (const { version, entry } of this.#log.entriesAfter(next - 1, 1, this.#options.locksKeys?.())) {
       if (!this.#mayBeTrimmed(version)) {
         this.#applied(version, entry)
         next++
@@ -299,7 +304,9 @@ export class Journal {
   async #isTrimmed(version: LogVersion, known: Known): Promise<boolean> {
     if (!this.#mayBeTrimmed(version)) return false
     const isWitness = known.version < version && this.#mayBeTrimmed(known.version) && this.#floor.isRecent(known.currentAt)
-    if (isWitness && (await this.#log.read(known.version))?.commitId === known.commitId) return false
+    // While a MinIO host hangs, a read of an existing object takes 30 s, but a listing does not.
+    if (isWitness && this.#options.locksKeys?.() !== true && (await this.#log.read(known.version))?.commitId === known.commitId)
+      return false
     return version < (await this.#floor.read())
   }
 

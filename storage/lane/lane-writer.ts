@@ -45,6 +45,9 @@ const refusedDelayMs = 1000
 const refusedDelayMaxMs = 10_000
 /** Bytes that may be pending before the uplink's throughput is known; at least one and a half segments. */
 const unprovenBytesMin = 12 * 1024 * 1024
+/** A write is late after this time, plus the time for its size at `lateBytesPerMs`. */
+const lateMs = 1000
+const lateBytesPerMs = 8 * 1024
 const troubleLogMs = 10_000
 const overdrawnLogMs = 3_600_000
 
@@ -69,6 +72,13 @@ export interface LaneWriterConfig {
    * already exist. So only a new lane can continue, and the owner should abandon this one.
    */
   readonly onTooLarge?: (bytes: number, error: StoreError) => void
+  /** Whether a failed host of the store can leave a key locked. */
+  readonly locksKeys?: (() => boolean) | undefined
+  /**
+   * Called when a write to such a store is late. A load balancer may pass a broken write on to another host, where it waits for the lock
+   * without an error.
+   */
+  readonly onLate?: () => void
 }
 
 /** A lane that is `closing` accepts no more entries and finishes those that it has. `fenced` and `closed` are final. */
@@ -82,6 +92,8 @@ export class LaneWriter {
   readonly #log: LaneLog
   readonly #onFenced: ((seq: LogVersion) => void) | undefined
   readonly #onTooLarge: LaneWriterConfig['onTooLarge']
+  readonly #locksKeys: LaneWriterConfig['locksKeys']
+  readonly #onLate: LaneWriterConfig['onLate']
   readonly #options: LaneOptions
   readonly #uplink: Uplink | undefined
   readonly #resender: Resender | undefined
@@ -116,6 +128,8 @@ export class LaneWriter {
     this.#log = config.log ?? (() => undefined)
     this.#onFenced = config.onFenced
     this.#onTooLarge = config.onTooLarge
+    this.#locksKeys = config.locksKeys
+    this.#onLate = config.onLate
     this.#options = config.options
     const { resendShare = 0 } = config.options
     const uplink = (this.#uplink = config.uplink)
@@ -172,12 +186,12 @@ export class LaneWriter {
     return first === undefined || (first.phase !== 'writing' && !this.#isSkipping) ? 0 : this.#env.clock.monotonic() - first.startedAtMs
   }
 
-  /** Whether a try to write an uncommitted segment has failed. */
+  /** Whether a try to write an uncommitted segment has failed or is late. */
   get isRepeating(): boolean {
     return this.#segments.some(({ repeated }) => repeated !== null)
   }
 
-  /** The write that holds up the lane, if a try of it has failed. */
+  /** The write that holds up the lane, if a try of it has failed or is late. */
   get repeatedWrite(): RepeatedWrite | null {
     const first = this.#segments[0]
     return first?.phase === 'writing' ? first.repeated : null
@@ -417,16 +431,22 @@ export class LaneWriter {
     segment.objectBytes = objectBytes
     const key = laneSegmentKey(this.lane.brokerId, this.lane.incarnation, segment.seq)
     const isMine = (bytes: Uint8Array): boolean => commitIdOf(bytes) === commitId
+    const late = this.#watchFirstTry(segment, { key, body: chunks, signal, triedAtMs: segment.startedAtMs })
     const onRetry = ({ delayMs, cause }: CreateOnceRetry): void => {
+      late?.cancel()
       if (signal.aborted) return
       segment.repeated = { key, body: chunks, signal, triedAtMs: this.#env.clock.monotonic() + delayMs }
       this.#trouble(key, cause)
     }
-    const options = { signal, abortsWrites: true, winnerBytesMax: segmentHeaderBytes, onRetry, resender: this.#resender }
+    const hasCopies = (): boolean => segment.repeated !== null
+    const options = { signal, abortsWrites: true, winnerBytesMax: segmentHeaderBytes, onRetry, hasCopies, resender: this.#resender }
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
-        return await createOnce(this.#store, this.#env, key, chunks, isMine, options)
+        const outcome = await createOnce(this.#store, this.#env, key, chunks, isMine, options)
+        late?.cancel()
+        return outcome
       } catch (error) {
+        late?.cancel()
         if (segment.repeated !== null) segment.repeated = { ...segment.repeated, triedAtMs: Infinity }
         this.#trouble(key, error)
         // If even small objects are too large, a quota is used up.
@@ -435,6 +455,18 @@ export class LaneWriter {
       }
     }
     return { kind: 'aborted' }
+  }
+
+  /** Returns the timer that reports the write as late, or null if the store locks no keys. */
+  #watchFirstTry(segment: PendingSegment, write: RepeatedWrite): Timer | null {
+    if (this.#locksKeys?.() !== true) return null
+    // Unless the uplink has just carried as much, it may only be narrow, and trial writes would burden it.
+    if (segment.objectBytes > Math.max(smallWriteBytes, this.#uplink?.recentBytes ?? Infinity)) return null
+    return this.#env.clock.schedule(lateMs + segment.objectBytes / lateBytesPerMs, () => {
+      if (write.signal.aborted) return
+      segment.repeated = write
+      this.#onLate?.()
+    })
   }
 
   #written(segment: PendingSegment, outcome: CreateOnceOutcome): void {

@@ -4,7 +4,7 @@ import { controlRowBytes, segmentRowBytes } from './segment.ts'
 import type { PlacedControl } from './segment.ts'
 import type { LaneControlCallbacks, LaneEntry } from './types.ts'
 
-/** The write of a segment, after a try has failed. */
+/** The write of a segment, after a try has failed or is late. */
 export interface RepeatedWrite {
   readonly key: string
   readonly body: readonly Uint8Array[]

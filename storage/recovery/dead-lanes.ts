@@ -12,7 +12,7 @@ import { endOfSkips } from '../lane/skips.ts'
 import type { LaneId } from '../lane/types.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { heartbeatKey, laneCheckpointKey, laneTransferPrefix } from '../paths.ts'
+import { heartbeatKey, laneCheckpointKey, laneTransferPrefix, spareHeartbeatKey } from '../paths.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 import type { Duty } from '../tasks/duties.ts'
 
@@ -20,6 +20,7 @@ const LANES_AT_ONCE = 8
 
 export interface DeadLanesConfig {
   readonly store: ObjectStore
+  readonly locksKeys?: (() => boolean) | undefined
   readonly env: Env
   readonly journal: Journal
   readonly incarnation: Incarnation
@@ -83,13 +84,14 @@ export class DeadLanes {
   }
 
   async #empty(lane: LaneId): Promise<void> {
-    const { store, signal } = this.#deps
+    const { store, locksKeys, signal } = this.#deps
     const { fenceSeq } = await this.fence(lane)
     await new LaneCollector({ store, lane, of: { kind: 'dead', fenceSeq } }).collect({ belowSeq: fenceSeq, isNeeded: () => false }, signal)
     if (signal.aborted) return
     const { brokerId, incarnation } = lane
     const keys = [
       heartbeatKey(incarnation),
+      ...(locksKeys?.() === true ? [spareHeartbeatKey(incarnation)] : []),
       ...(await checkpointSeqs(store, lane)).map(seq => laneCheckpointKey(brokerId, incarnation, seq)),
     ]
     for await (const page of listPages(store, laneTransferPrefix(brokerId, incarnation))) keys.push(...page.map(({ key }) => key))

@@ -11,4 +11,11 @@ export const plantedFaults = [
   'a checkpoint claims bundles that have not arrived',
 ] as const
 
-export type PlantedFault = (typeof plantedFaults)[number]
+/** These need a scope with a lock. */
+export const plantedSkipFaults = [
+  'segments are acknowledged while their skip is being recorded',
+  'segments are written again before the journal has their skip',
+  'the search for the end of a lane begins before its last skip',
+] as const
+
+export type PlantedFault = (typeof plantedFaults | typeof plantedSkipFaults)[number]

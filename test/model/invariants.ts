@@ -1,10 +1,22 @@
 /** The recovery of the model, and what must hold in each of its states. */
 import { isLive, noLeader } from '../../storage/journal/cluster-state.ts'
 import type { Hop } from '../../storage/journal/cluster-state.ts'
+import { endOfSkips, isSkipped } from '../../storage/lane/skips.ts'
+import type { SeqRange } from '../../storage/lane/skips.ts'
 import { brokerOf } from './state.ts'
-import type { Batch, Log, State } from './state.ts'
+import type { Batch, Broker, Log, State } from './state.ts'
 
 export class Violation extends Error {}
+
+export function skipsIn({ journal }: State, incarnation: number): readonly SeqRange[] {
+  return journal.incarnations.get(incarnation)?.skips ?? []
+}
+
+/** As `storage/lane/fence.ts` finds it: the first free number after the newest checkpoint and the last skip. */
+export function endOfLane({ segments, locked, checkpoints, fenceSeq }: Broker, skips: readonly SeqRange[]): number {
+  const fromSeq = Math.max(checkpoints.at(-1)?.seq ?? 0, endOfSkips(skips))
+  return fenceSeq ?? locked.find(seq => seq >= fromSeq) ?? segments.length
+}
 
 /** As `storage/recovery/recovery.ts` does it. Bit i of `damaged` is set if the newest checkpoint in the lane of hop i cannot be read. */
 export function recover(state: State, bundle: string, hops: readonly Hop[], damaged = 0): Omit<Log, 'epoch'> {
@@ -12,13 +24,16 @@ export function recover(state: State, bundle: string, hops: readonly Hop[], dama
   const tail: (Batch | null)[] = []
   for (let at = hops.length - 1; at >= 0; at--) {
     const { incarnation, epoch, transfer } = hops[at]!
-    const { transfers, checkpoints, segments } = brokerOf(state, incarnation)
+    const broker = brokerOf(state, incarnation)
+    const { transfers, checkpoints, segments } = broker
     if (transfer !== undefined) {
       base = (transfers[transfer.number] ?? fail(`P5: transfer ${transfer.number} of lane ${incarnation} is gone`))[bundle]
       break
     }
     const checkpoint = checkpoints.at(damaged & (1 << at) ? 0 : -1) ?? fail(`P5: lane ${incarnation} has no checkpoint`)
-    tail.unshift(...segments.slice(checkpoint.seq))
+    const skips = skipsIn(state, incarnation)
+    const endSeq = endOfLane(broker, skips)
+    tail.unshift(...segments.filter((_, seq) => seq >= checkpoint.seq && seq < endSeq && !isSkipped(seq, skips)))
     if (at > 0 && checkpoint.asOf < epoch) continue
     base = checkpoint.logs[bundle]
     break

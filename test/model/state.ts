@@ -1,9 +1,11 @@
 /** The state of the model of a cluster: the real journal, and lanes, brokers and tables reduced to what decides where a record is. */
-import { leadersLevel, internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { leadersLevel, internalBundle, skipsLevel } from '../../storage/journal/cluster-changes.ts'
 import { encodeCluster } from '../../storage/journal/cluster-state.ts'
 import type { JournalChange } from '../../storage/journal/entries.ts'
+import { raisesTo } from '../../storage/journal/levels.ts'
 import { emptyJournalState, JournalFold } from '../../storage/journal/state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
+import type { SeqRange } from '../../storage/lane/skips.ts'
 
 /** Bounds of a search. */
 export interface Scope {
@@ -12,6 +14,8 @@ export interface Scope {
   readonly records: number
   /** Moves, fences and restarts together. */
   readonly changes: number
+  /** Segments whose key the store locks. Default 0. */
+  readonly locks?: number
 }
 
 /** One record. Its place in a lane identifies it. */
@@ -46,7 +50,11 @@ export interface Broker {
   readonly segments: readonly (Batch | null)[]
   readonly checkpoints: readonly Checkpoint[]
   readonly transfers: readonly (Logs | null)[]
-  readonly hasFence: boolean
+  /** The segments whose write waits for a lock. They are not in the store yet, and may land at any time. */
+  readonly locked: readonly number[]
+  readonly fenceSeq: number | null
+  /** In memory: the skip whose outcome the broker does not know yet. */
+  readonly skipping: SeqRange | null
   /** In memory: what the next checkpoint would have. `seq` is the first segment that is not known to be durable. */
   readonly memory: Checkpoint
   /** The bundles of the newest transfer until the journal has their move. */
@@ -60,11 +68,14 @@ export interface State {
   readonly acknowledged: readonly Batch[]
   readonly recordsLeft: number
   readonly changesLeft: number
+  readonly locksLeft: number
 }
 
 /** The first broker leads all bundles, and its checkpoint is older than they are. */
 export function initialState(scope: Scope): State {
-  let journal = appended(emptyJournalState, { type: 'level-raised', level: leadersLevel })!
+  const { records: recordsLeft, changes: changesLeft, locks: locksLeft = 0 } = scope
+  let journal = emptyJournalState
+  for (const raise of raisesTo(journal, locksLeft > 0 ? skipsLevel : leadersLevel)) journal = appended(journal, raise)!
   const brokers: Broker[] = []
   for (let brokerId = 1; brokerId <= scope.brokers; brokerId++) {
     journal = appended(journal, started(brokerId))!
@@ -75,16 +86,16 @@ export function initialState(scope: Scope): State {
   const topic = { id: 'topic', name: 'topic', location: 'topic', partitions: 1, configs: {}, createdMs: 0, internal: false }
   if (scope.bundles === 2) journal = appended(journal, { type: 'topic-created', topic })!
   const tables = { [internalBundle]: [], [topic.id]: [] }
-  return { journal, brokers, tables, acknowledged: [], recordsLeft: scope.records, changesLeft: scope.changes }
+  return { journal, brokers, tables, acknowledged: [], recordsLeft, changesLeft, locksLeft }
 }
 
 export function newBroker(incarnation: number): Broker {
   const memory = { seq: 0, asOf: incarnation, logs: {} }
-  return { incarnation, segments: [], checkpoints: [], transfers: [], hasFence: false, memory, sealed: [] }
+  return { incarnation, segments: [], checkpoints: [], transfers: [], locked: [], fenceSeq: null, skipping: null, memory, sealed: [] }
 }
 
 export function started(brokerId: number): JournalChange {
-  return { type: 'incarnation-started', brokerId, host: {}, level: leadersLevel }
+  return { type: 'incarnation-started', brokerId, host: {}, level: skipsLevel }
 }
 
 /** The journal after one more entry; null if the fold says that the change is void. */
@@ -111,12 +122,14 @@ export function stateKeys(): (state: State) => string {
     return byObject.get(part)!
   }
   // The version is left out: it matters only that later epochs are greater.
-  return ({ journal, brokers, tables, acknowledged, changesLeft }) =>
+  return ({ journal, brokers, tables, acknowledged, recordsLeft, changesLeft, locksLeft }) =>
     [
       numberOf(journal, encodeCluster),
       numberOf(tables),
       numberOf(acknowledged),
+      recordsLeft,
       changesLeft,
+      locksLeft,
       ...brokers.map(broker => numberOf(broker)),
     ].join()
 }

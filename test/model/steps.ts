@@ -4,8 +4,9 @@
  */
 import { isLive, openHops } from '../../storage/journal/cluster-state.ts'
 import type { JournalChange } from '../../storage/journal/entries.ts'
+import { isSkipped } from '../../storage/lane/skips.ts'
 import type { PlantedFault } from './faults.ts'
-import { recover } from './invariants.ts'
+import { endOfLane, recover, skipsIn } from './invariants.ts'
 import { appended, brokerOf, newBroker, started } from './state.ts'
 import type { Broker, Checkpoint, Log, Logs, State } from './state.ts'
 
@@ -36,6 +37,8 @@ class BrokerSteps {
     for (const [bundle, log] of Object.entries(memory.logs)) this.#flush(bundle, log)
     if (checkpoints.length > 0) {
       this.#write()
+      this.#land()
+      this.#skip()
       this.#checkpoint()
       this.#seal()
       this.#move()
@@ -50,18 +53,48 @@ class BrokerSteps {
 
   /** Any number of segments may be durable without the broker knowing it. */
   #write(): void {
-    const { incarnation: lane, segments, hasFence, memory, sealed } = this.#broker
-    const { recordsLeft } = this.#state
-    if (hasFence || recordsLeft === 0) return
+    const { incarnation: lane, segments, locked, fenceSeq, skipping, memory, sealed } = this.#broker
+    const { recordsLeft, locksLeft } = this.#state
+    if (fenceSeq !== null || skipping !== null || recordsLeft === 0) return
     for (const [bundle, { epoch, end }] of Object.entries(memory.logs)) {
       if (sealed.includes(bundle)) continue
       const batch = { bundle, offset: end + this.#pending(bundle), epoch, lane, seq: segments.length }
-      this.#add(`writes ${bundle}@${batch.offset}`, { segments: [...segments, batch] }, { recordsLeft: recordsLeft - 1 })
+      const [what, own, rest] = [`writes ${bundle}@${batch.offset}`, { segments: [...segments, batch] }, { recordsLeft: recordsLeft - 1 }]
+      this.#add(what, own, rest)
+      if (locksLeft > 0)
+        this.#add(`${what} to a locked key`, { ...own, locked: [...locked, batch.seq] }, { ...rest, locksLeft: locksLeft - 1 })
     }
   }
 
+  /** A lock ends, and the write that has waited for it lands, also if it was skipped long ago. */
+  #land(): void {
+    const { locked, fenceSeq } = this.#broker
+    for (const seq of locked) if (seq !== fenceSeq) this.#add(`has segment ${seq} land`, { locked: locked.filter(other => other !== seq) })
+  }
+
+  /** As `LaneWriter.skip`. The skipped records may be written again, like any others. */
+  #skip(): void {
+    const { incarnation, segments, locked, skipping, memory } = this.#broker
+    const state = this.#state
+    if (skipping === null) {
+      if (locked.includes(memory.seq)) this.#add('begins a skip', { skipping: { fromSeq: memory.seq, toSeq: segments.length } })
+      return
+    }
+    const { fromSeq, toSeq } = skipping
+    this.#propose({ type: 'lane-skipped', incarnation, fromSeq, toSeq })
+    const isRecorded = isSkipped(fromSeq, skipsIn(state, incarnation))
+    if (isRecorded || this.#fault === 'segments are written again before the journal has their skip')
+      this.#add(
+        'ends its skip',
+        { skipping: null, memory: { ...memory, seq: toSeq } },
+        { recordsLeft: state.recordsLeft + toSeq - fromSeq },
+      )
+  }
+
   #acknowledge(): void {
-    const { segments, memory } = this.#broker
+    const { segments, locked, skipping, memory } = this.#broker
+    if (locked.includes(memory.seq)) return
+    if (skipping !== null && this.#fault !== 'segments are acknowledged while their skip is being recorded') return
     const batch = segments[memory.seq]
     const log = batch && memory.logs[batch.bundle]
     if (!batch || !log) return
@@ -85,10 +118,10 @@ class BrokerSteps {
   }
 
   #checkpoint(): void {
-    const { memory, checkpoints, hasFence, transfers } = this.#broker
+    const { memory, checkpoints, fenceSeq, transfers } = this.#broker
     const newest = checkpoints.at(-1)!
     // A checkpoint needs a seq of its own. The empty segment that provides it is left out here, but it cannot pass a fence.
-    if (hasFence && newest.seq === memory.seq) return
+    if (fenceSeq !== null && newest.seq === memory.seq) return
     const claims = this.#fault === 'a checkpoint claims bundles that have not arrived'
     const next = claims ? { ...memory, asOf: this.#state.journal.version } : memory
     if (checkpoints.some(kept => kept !== next)) this.#add('writes a checkpoint', this.#collected([newest, next], transfers))
@@ -128,7 +161,7 @@ class BrokerSteps {
     const arriving = [...state.journal.leaders].filter(([bundle, { leader }]) => leader === incarnation && !(bundle in memory.logs))
     if (arriving.length === 0) return false
     const lanes = arriving.flatMap(([, { hops }]) => hops.filter(hop => hop.transfer === undefined))
-    if (this.#fault !== 'a successor does not fence' && lanes.some(hop => !brokerOf(state, hop.incarnation).hasFence)) return true
+    if (this.#fault !== 'a successor does not fence' && lanes.some(hop => brokerOf(state, hop.incarnation).fenceSeq === null)) return true
     const logs = { ...memory.logs }
     for (const [bundle, { epoch, hops }] of arriving) logs[bundle] = { epoch, ...recover(state, bundle, hops) }
     const asOf = Math.max(memory.asOf, ...arriving.map(([, { epoch }]) => epoch))
@@ -170,8 +203,9 @@ class BrokerSteps {
   }
 
   #beRetired(): void {
-    const { incarnation, hasFence, segments } = this.#broker
-    if (!hasFence) return this.#add('gets a fence in its lane', { hasFence: true })
+    const { incarnation, fenceSeq, segments } = this.#broker
+    const skips = this.#fault === 'the search for the end of a lane begins before its last skip' ? [] : skipsIn(this.#state, incarnation)
+    if (fenceSeq === null) return this.#add('gets a fence in its lane', { fenceSeq: endOfLane(this.#broker, skips) })
     if (this.#isNamed('a lane is emptied before its bundles are settled')) return
     const journal = appended(this.#state.journal, { type: 'incarnation-retired', incarnation }) ?? this.#state.journal
     this.#add('has its lane emptied and retired', { segments: segments.map(() => null), checkpoints: [], transfers: [] }, { journal })

@@ -48,6 +48,8 @@ export interface BrokerSettings {
   readonly sessionTimeoutMs?: number
   readonly balanceIntervalMs?: number
   readonly packs?: boolean
+  /** The broker takes the store for MinIO. */
+  readonly locksKeys?: () => boolean
   /** If set, the broker has lifelines. */
   readonly network?: VirtualNetwork
 }
@@ -157,7 +159,12 @@ export class SimBroker {
     const lanes = world.lanePlaces?.storesOf(main, this.process)
     const store: ObjectStore = lanes ?? main
     const { journalTrim } = world
-    const journal = await Journal.open(store, env, { snapshotEveryChanges: 7, ...(journalTrim && { trustMs: journalTrim.trustMs }) })
+    const { locksKeys } = this.settings
+    const journal = await Journal.open(store, env, {
+      snapshotEveryChanges: 7,
+      locksKeys,
+      ...(journalTrim && { trustMs: journalTrim.trustMs }),
+    })
     if (journalTrim !== null) {
       checkJournal(world, this.name, journal)
       void runCommand(world, `a command beside ${this.name}`, main, env)
@@ -178,6 +185,7 @@ export class SimBroker {
       this.member = new ClusterMember({
         env,
         store,
+        locksKeys,
         journal,
         options,
         observer: { ...observer, ...counts, fencedCrashed },
@@ -189,6 +197,7 @@ export class SimBroker {
       {
         env,
         store,
+        locksKeys,
         journal,
         workers: parquet,
         checkpoints,

@@ -23,17 +23,20 @@ const forever = new Promise(() => {})
 const isSegmentWrite = ({ method, path }) => method === 'PUT' && /\/lanes\/.*\d\/\d{20}$/.test(path)
 
 /** `fault.hold` may hold each request up. Afterwards, a successor must find every record that was acknowledged. */
-function scene(name, body, { skips = 0, cacheBytes = 64 * MIB } = {}) {
+function scene(name, body, { skips = 0, isMinio = false, cacheBytes = 64 * MIB } = {}) {
   test(name, { timeout: 300_000 }, async t => {
     const server = await startS3Mock()
+    // As behind nginx, which replaces the header Server.
+    if (isMinio) server.ownHeaders = { ...server.ownHeaders, 'x-amz-id-2': 'ab'.repeat(32) }
     const env = new SimEnv(1, watchTraffic(t, server))
     const { config } = loadConfig({ flags: { '--store': 's3://bayou' }, environment: {} })
     const bucket = await openStore(config.store, env, { s3: { endpoint: server.endpoint, credentials, region: 'us-east-1' } })
     t.after(() => bucket.close().then(() => server.close()))
-    const { store, budget } = openStoreStack({ config, env, metrics: new Metrics(), store: bucket })
+    const { store, budget, locksKeys } = openStoreStack({ config, env, metrics: new Metrics(), store: bucket })
     const { lane, checkpointIntervalMs, journalPollMs } = engineOptions(config, budget)
     const options = { lane, checkpointIntervalMs, journalPollMs, flushedKeptMs: undefined, cacheBytes }
-    const start = () => TestBroker.start(env, store, { options, flushIntervalMs: 5000, flushBytes: 64 * MIB, maxMessageBytes: MIB })
+    const start = () =>
+      TestBroker.start(env, store, { options, locksKeys, flushIntervalMs: 5000, flushBytes: 64 * MIB, maxMessageBytes: MIB })
     const fault = { hold: (_call, _socket) => undefined }
     server.delay = (call, socket) => env.clock.sleep(LATENCY_MS).then(() => fault.hold(call, socket))
 
@@ -82,19 +85,51 @@ scene('the store loses all requests for five seconds: producers go on', async ({
   assertWithin(await produce(), 15_000)
 })
 
-scene(
-  'a key is locked for two minutes: producers do not wait for it',
-  async ({ env, fault, produce, assertWithin }) => {
-    const unlocked = env.clock.sleep(120_000)
-    let locked
-    fault.hold = call => {
-      if (isSegmentWrite(call)) locked ??= call.path
-      return call.path === locked && unlocked
-    }
-    assertWithin(await produce(), 20_000)
-  },
-  { skips: 1 },
-)
+for (const isMinio of [true, false])
+  scene(
+    `a key is locked for two minutes: producers do not wait for it${isMinio ? '' : ', also if a proxy hides MinIO'}`,
+    async ({ env, fault, produce, assertWithin }) => {
+      const unlocked = env.clock.sleep(120_000)
+      let locked
+      fault.hold = call => {
+        if (isSegmentWrite(call)) locked ??= call.path
+        return call.path === locked && unlocked
+      }
+      assertWithin(await produce(), isMinio ? 7000 : 20_000)
+    },
+    { skips: 1, isMinio },
+  )
+
+scene('a host that shuts down answers 499: the write is repeated at once', async ({ server, produce, assertWithin }) => {
+  let writes = 0
+  const error = '<Error><Code>ClientDisconnected</Code></Error>'
+  server.rule = call => (isSegmentWrite(call) && writes++ < 3 ? [499, error] : undefined)
+  assertWithin(await produce(), 500)
+})
+
+scene('a host of MinIO hangs: a read that takes 30 s succeeds', async ({ env, store, fault, assertWithin }) => {
+  await store.put('object', [Buffer.from('content')])
+  fault.hold = ({ path }) => path.endsWith('/object') && env.clock.sleep(30_000)
+  const beganMs = env.nowMs
+  assert.equal(String(Buffer.from(await store.get('object'))), 'content')
+  assertWithin(env.nowMs - beganMs, 31_000)
+})
+
+scene('a read is lost twice: it is repeated as soon as after a timeout', async ({ env, store, fault, assertWithin }) => {
+  let reads = 0
+  fault.hold = ({ path }) => path.endsWith('/object') && reads++ < 2 && forever
+  const beganMs = env.nowMs
+  assert.equal(await store.get('object'), null)
+  assertWithin(env.nowMs - beganMs, 21_000)
+})
+
+scene('the store answers nothing: reads get no extra time', async ({ env, store, fault, assertWithin }) => {
+  const endMs = env.nowMs + 50_000
+  fault.hold = () => env.nowMs < endMs && forever
+  await assert.rejects(store.get('object'), { kind: 'timeout' })
+  assertWithin(env.nowMs - (endMs - 50_000), 45_000)
+  await env.clock.sleep(30_000)
+})
 
 /** Shares its rate evenly among the uploads. Their bytes wait in buffers, so the sender sees no progress and cannot take them back. */
 function lineOf({ clock }, bytesPerMs) {
@@ -148,6 +183,7 @@ scene(
     }
     const beganMs = env.nowMs
     while (offsetsOf(await read(broker.log(topic), 0))[0] !== 0 && env.nowMs - beganMs < 120_000) await env.clock.sleep(500)
+    while (!isLeftOut && env.nowMs - beganMs < 120_000) await env.clock.sleep(500)
     assertWithin(env.nowMs - beganMs, 30_000)
     isProducing = false
     await producer

@@ -6,6 +6,7 @@ import { credentials } from '../../scripts/s3-bucket.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import { storeOptions } from '../../src/config/store-settings.ts'
 import { examineStore } from '../../src/doctor/without-broker.ts'
+import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { listPages } from '../../storage/objects/list-pages.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
@@ -211,4 +212,18 @@ test('in a bucket with versions, a listing begins after the dead keys, and lists
 test('an endpoint without a scheme is refused with the right form', async () => {
   for (const endpoint of ['127.0.0.1:1', 'localhost:1', 'localhost', '[::1]:1', 's3://localhost:1'])
     await assert.rejects(findEndpoint('bucket', { endpoint, region: 'us-east-1' }), /has the form https:\/\/host:port/, endpoint)
+})
+
+test('MinIO is recognized by its host id behind a proxy that replaces the header Server, and AWS is not taken for it', async t => {
+  const ids = {
+    ['dd9025bab4ad464b'.repeat(4)]: true,
+    'ef8yU9AS1ed4OpIszj7UDNEHGranLUAgTvR3mWv0YpXeVuMb1xKq8ZhJcOd5nS2tEwF7gBiHkLo=': false,
+  }
+  for (const [id, locksKeys] of Object.entries(ids)) {
+    const mock = await start(t)
+    mock.ownHeaders = { ...mock.ownHeaders, server: 'nginx', 'x-amz-id-2': id }
+    const store = await open(t, mock)
+    await store.put('key', [bytes('content')])
+    assert.equal(bucketOf(store).signs.locksKeys, locksKeys)
+  }
 })

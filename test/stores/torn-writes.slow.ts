@@ -21,8 +21,9 @@ test('the repetition of a torn write puts it on all drives, and replaces no othe
   const minio = await startMinio({ dir: join(folder, '{1...4}') })
   t.after(() => minio.stop().then(() => rmSync(folder, { recursive: true })))
   let losesReply = false
+  let lose = response => response.destroy()
   const proxy = createServer((request, response) => {
-    const pass = reply => (losesReply ? response.destroy() : reply.pipe(response.writeHead(reply.statusCode, reply.headers)))
+    const pass = reply => (losesReply ? lose(response) : reply.pipe(response.writeHead(reply.statusCode, reply.headers)))
     const { method, headers, url } = request
     request.pipe(forward(minio.endpoint + url, { method, headers, agent: false }, pass).on('error', () => response.destroy()))
   })
@@ -40,6 +41,13 @@ test('the repetition of a torn write puts it on all drives, and replaces no othe
   const copies = ['1', '2', '3', '4'].map(drive => join(folder, drive, minio.bucket, 'key'))
 
   while (!copies.every(existsSync)) assert.equal(await create('ours', true), 'unknown')
+  for (const copy of copies.slice(2)) rmSync(copy, { recursive: true })
+  assert.equal(await create('ours', false), 'created')
+  assert.deepEqual(copies.filter(existsSync), copies)
+
+  // A host that shuts down answers 499, whatever has become of the write.
+  lose = response => response.writeHead(499, { 'x-amz-request-id': '1' }).end()
+  assert.equal(await create('ours', true), 'unknown')
   for (const copy of copies.slice(2)) rmSync(copy, { recursive: true })
   assert.equal(await create('ours', false), 'created')
   assert.deepEqual(copies.filter(existsSync), copies)

@@ -1,4 +1,4 @@
-/** Sends the requests of one bucket: each one once, with current credentials (docs/internals/adr/0028-our-own-http-connections.md). */
+/** Sends the requests of one bucket with current credentials, and retries none (docs/internals/adr/0028-our-own-http-connections.md). */
 import type { Env } from '../../env.ts'
 import { Addresses } from '../http/addresses.ts'
 import { extraAuthorities } from '../http/authorities.ts'
@@ -6,6 +6,7 @@ import { HttpPool, HttpTimeoutError, releasedError } from '../http/http-pool.ts'
 import type { HttpRequest } from '../http/http-pool.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { Patience } from '../http/patience.ts'
+import { readPatiently } from '../http/patient-reads.ts'
 import { proxyFor } from '../http/route.ts'
 import type { Route } from '../http/route.ts'
 import { SilenceWatch } from '../http/silence-watch.ts'
@@ -49,6 +50,8 @@ export interface Sending {
   /** The length of the body when the caller passed it. A body whose memory was released since is shorter, and is not sent. */
   readonly bytes?: number
   readonly signal?: AbortSignal | undefined
+  /** Set for the read of an object, which may outlast its timeout (`http/patient-reads.ts`). */
+  readonly isRead?: boolean
 }
 
 /** Parameters that are undefined are left out. */
@@ -96,7 +99,8 @@ export class BucketClient {
     try {
       if (bytes !== undefined && bodyBytes(body) !== bytes) throw releasedError()
       const pool = this.#pools[request.queue ?? 'bucket']
-      response = await pool.request({ method, ...authentication.sign(request, credentials), body: [...mergedChunks(body)], signal })
+      const signed = { method, ...authentication.sign(request, credentials), body: [...mergedChunks(body)], signal }
+      response = await (request.isRead === true ? readPatiently(pool, signed) : pool.request(signed))
     } catch (error) {
       throw connectionError(error, doing)
     }
@@ -127,7 +131,12 @@ export function kindOfStatus(status: number): StoreErrorKind {
   if (status === 408) return 'timeout'
   // 409 is a conflict between writers that does not say which of them won; S3 asks for another try. A success of another kind than the
   // request has is that of a proxy.
-  return status >= 500 || status === 409 || status < 300 ? 'unavailable' : 'invalid'
+  return isInterruption(status) || status === 409 || status < 300 ? 'unavailable' : 'invalid'
+}
+
+/** Whether the server has failed during the request. A MinIO host that is shutting down answers its running requests with 499. */
+export function isInterruption(status: number): boolean {
+  return status >= 499
 }
 
 /** `source` names the variable or option. Throws StoreError `invalid`. */

@@ -25,6 +25,11 @@ export function isCephRequestId(id: string | undefined): boolean {
   return /^tx[0-9a-f]{21}-/.test(id ?? '')
 }
 
+/** A proxy such as nginx replaces the header `Server`. MinIO's host id is a SHA-256 in hex, whereas that of AWS is in base64. */
+function isFromMinio(response: HttpResponse): boolean {
+  return response.header('server') === 'MinIO' || /^[0-9a-f]{64}$/.test(response.header('x-amz-id-2') ?? '')
+}
+
 export class ServerSigns {
   /** Null for other servers, and behind a proxy that hides these signs. */
   server: 'ceph' | 'minio' | null = null
@@ -47,6 +52,14 @@ export class ServerSigns {
     this.#clock = clock
   }
 
+  /**
+   * Whether the server locks a key for each read and write, so that a failed host can leave it locked for minutes. Listings take no lock.
+   * Only the timing of a broker may depend on this, because a proxy can hide the server.
+   */
+  get locksKeys(): boolean {
+    return this.server === 'minio'
+  }
+
   /** Settles as `request` does, which must have been sent just now. A request that `signal` has aborted is no failure. */
   async watch(key: string, request: Promise<HttpResponse>, signal?: AbortSignal): Promise<HttpResponse> {
     const sentMs = this.#clock.monotonic()
@@ -58,14 +71,11 @@ export class ServerSigns {
       throw error
     }
     if (response.status >= 502 && response.status <= 504) this.#isDown = true
-    else if (this.#isDown) {
-      this.#isDown = false
-      this.recoveries++
-    }
+    else this.#noteAnswer()
     if (response.status === 200) {
       this.#noteDate(Date.parse(response.header('date') ?? ''), this.#clock.monotonic() - sentMs)
       this.hasVersionIds ||= versionIdOf(response) !== null
-      this.server ??= isCephRequestId(response.header('x-amz-request-id')) ? 'ceph' : response.header('server') === 'MinIO' ? 'minio' : null
+      this.server ??= isCephRequestId(response.header('x-amz-request-id')) ? 'ceph' : isFromMinio(response) ? 'minio' : null
       const replication = response.header('x-amz-replication-status')
       this.isReplicated ||= Boolean(replication)
       if (replication === 'REPLICA')
@@ -73,6 +83,21 @@ export class ServerSigns {
       this.#noteExpiry(key, response)
     }
     return response
+  }
+
+  /** Like `watch`, for a listing that polls. Often it is the only request that meets an outage. */
+  async watchPoll<T>(listing: Promise<T>): Promise<T> {
+    const listed = await listing.catch((error: unknown) => {
+      this.#isDown = true
+      throw error
+    })
+    this.#noteAnswer()
+    return listed
+  }
+
+  #noteAnswer(): void {
+    if (this.#isDown) this.recoveries++
+    this.#isDown = false
   }
 
   #noteDate(theirsMs: number, tookMs: number): void {

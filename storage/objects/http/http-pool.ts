@@ -45,6 +45,11 @@ export interface HttpRequest {
    * kept.
    */
   readonly signal?: AbortSignal | undefined
+  /**
+   * If set, a request whose response has not begun stays open when its connection seems dead. It also outlasts its timeout, up to
+   * `EXTENSIONS_MAX` times, while the server answers other requests. Called once, when it would have failed, with a function that ends it.
+   */
+  readonly onOverdue?: (giveUp: () => void) => void
 }
 
 export class HttpTimeoutError extends Error {
@@ -57,6 +62,10 @@ const IDLE_MS_MAX = 10_000
 const IDLE_MARGIN_MS = 2000
 /** How long an aborted request still waits for its response. */
 const GIVEN_UP_MS = 1000
+/** With the default timeout, a request may then take 40 s, which is more than the 30 s for which MinIO waits for a drive. */
+const EXTENSIONS_MAX = 3
+/** The share of its connections that a pool spends on such requests at most. */
+const OVERDUE_SHARE = 1 / 4
 /** How often the connection of a late request is checked. */
 const LATE_CHECK_MS = 200
 /**
@@ -86,6 +95,9 @@ interface Exchange {
   isSuspect: boolean
   /** Whether its socket stays open after a timeout (`lingering-sockets.ts`). */
   mayLinger: boolean
+  extensions: number
+  isOverdue: boolean
+  readonly onOverdue: HttpRequest['onOverdue']
   readonly response: ResponseReader
   readonly resolve: (response: HttpResponse) => void
   readonly reject: (error: unknown) => void
@@ -140,6 +152,9 @@ export class HttpPool {
         arrivedBytes: 0,
         isSuspect: false,
         mayLinger: method === 'POST' || method === 'DELETE' || bytes > smallWriteBytes,
+        extensions: 0,
+        isOverdue: false,
+        onOverdue: request.onOverdue,
         response,
         resolve,
         reject,
@@ -187,10 +202,11 @@ export class HttpPool {
     if (leftMs < 1) {
       if (connection !== null) patience.timedOut(sentBytes)
       addresses?.failed(connection?.address)
-      return this.#end(exchange, timeoutError(stillMs))
+      if (!this.#extend(exchange)) this.#end(exchange, timeoutError(stillMs * (exchange.extensions + 1)))
+      return
     }
     const silence = this.#silence
-    if (silence === null || connection === null) return this.#checkIn(exchange, leftMs)
+    if (silence === null || connection === null || exchange.isOverdue) return this.#checkIn(exchange, leftMs)
     const silentMs = nowMs - Math.max(movedAtMs, sentAtMs)
     const uploadMs = stillMs - patience.deadlineMs
     const wasSuspect = exchange.isSuspect
@@ -201,6 +217,31 @@ export class HttpPool {
     if (sentBytes > smallWriteBytes) patience.timedOut(sentBytes)
     addresses?.failed(connection.address)
     silence.closeWith(connection, new HttpTimeoutError(`no answer within ${Math.round(silentMs)} ms, nor on other connections`))
+  }
+
+  /** Returns whether a request that has timed out gets more time. */
+  #extend(exchange: Exchange): boolean {
+    const { clock, patience, silence } = this.#options
+    if (exchange.extensions === EXTENSIONS_MAX || silence?.hasAnswerWithin(patience.deadlineMs / 2) !== true) return false
+    exchange.movedAtMs = clock.monotonic()
+    if (!this.#keepOpen(exchange)) return false
+    exchange.extensions++
+    return true
+  }
+
+  /** Returns whether a request that would fail now stays open, because its caller repeats it meanwhile. */
+  #keepOpen(exchange: Exchange): boolean {
+    const { onOverdue, connection, response } = exchange
+    if (onOverdue === undefined || connection === null || response.status !== 0) return false
+    if (!exchange.isOverdue) {
+      const overdue = [...this.#connections].filter(other => other.exchange?.isOverdue === true).length
+      if (overdue + 1 > OVERDUE_SHARE * this.#options.connectionsMax) return false
+      exchange.isOverdue = true
+      // The repetition must not take a dead connection that is about to be closed.
+      queueMicrotask(() => onOverdue(() => this.#giveUp(exchange)))
+    }
+    this.#checkIn(exchange, LATE_CHECK_MS)
+    return true
   }
 
   #giveUp(exchange: Exchange): void {
@@ -274,6 +315,7 @@ export class HttpPool {
     const connection = this.#options.proxy === undefined ? this.#connectDirectly() : this.#connectThrough(this.#options.proxy)
     this.#connections.add(connection)
     this.#options.silence?.add(connection, error => {
+      if (connection.exchange !== null && this.#keepOpen(connection.exchange)) return
       // An upload is silent while it works, so only its own check can tell.
       const { bytes = 0, isSuspect = false } = connection.exchange ?? {}
       if (isSuspect || bytes <= smallWriteBytes) this.#drop(connection, error)
@@ -347,7 +389,9 @@ export class HttpPool {
     } catch (error) {
       return this.#drop(connection, error)
     }
-    if (!hadHead && exchange.bytes <= smallWriteBytes) this.#silence?.answered(connection.heardMs - exchange.sentAtMs)
+    // A read that has outlasted its timeout says nothing about the usual latency.
+    if (!hadHead && exchange.bytes <= smallWriteBytes && exchange.extensions === 0)
+      this.#silence?.answered(connection.heardMs - exchange.sentAtMs)
     if (response.isComplete) return this.#complete(connection, exchange)
     if (hadHead) exchange.arrivedBytes += typeof bytes === 'number' ? bytes : bytes.length
     else if (response.status !== 0) {

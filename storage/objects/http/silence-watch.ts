@@ -47,6 +47,12 @@ export class SilenceWatch {
     this.#slowestMs = Math.max(ms, this.#slowestMs * FADING)
   }
 
+  /** Whether the server has sent bytes on any open connection during the last `ms`. */
+  hasAnswerWithin(ms: number): boolean {
+    const sinceMs = this.#clock.monotonic() - ms
+    return this.#connections.keys().some(({ heardMs }) => heardMs > sinceMs)
+  }
+
   /** Whether the connection of a late request seems dead. */
   isDead(connection: WatchedConnection): boolean {
     const sinceMs = this.#clock.monotonic() - this.silenceMs

@@ -6,6 +6,7 @@
  */
 import { getFips } from 'node:crypto'
 import type { Clock } from '../../env.ts'
+import { isInterruption } from '../bucket/bucket-client.ts'
 import type { Sending } from '../bucket/bucket-client.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { StoreError } from '../object-store.ts'
@@ -33,7 +34,7 @@ export class TornWrites {
     })
     if (response.status === 412 && this.#doubtful.has(name)) response = await this.#complete(response, sending, put)
     if (response.status === 200 || response.status === 412) this.#doubtful.delete(name)
-    else if (response.status >= 500) this.#doubt(name)
+    else if (isInterruption(response.status)) this.#doubt(name)
     return response
   }
 

@@ -5,7 +5,7 @@ import type { TopicLedger } from '../ledger.ts'
 import { compacted, faults, settingsOf } from '../random-run.ts'
 import type { BrokerSettings } from '../sim-broker.ts'
 import { skewOf } from '../skewed-store.ts'
-import { accidents, accuseUnnoticed, anyAccident, denyObjects, lockSegments } from './accidents.ts'
+import { accidents, accuseUnnoticed, anyAccident, denyObjects, lockHeartbeat, lockSegments } from './accidents.ts'
 import { clusterFinale } from './finale.ts'
 import { VirtualNetwork, cuts } from './lifelines.ts'
 import { plainTopic, transactionalTopic } from './load.ts'
@@ -178,12 +178,14 @@ export async function crashesScript(world: ClusterWorld): Promise<void> {
   await clusterFinale(world, false)
 }
 
-/** The store locks segments of a leader, which has an accident before, while or after it skips them. */
+/** The store locks segments of a leader, and sometimes its heartbeat. The leader has an accident before, while or after it skips them. */
 export async function locksScript(world: ClusterWorld): Promise<void> {
   const { env } = world
   const short = shortSettings(world)
   const engine = { ...short.engine, journalPollMs: 1000, checkpointIntervalMs: 300 + env.below(1500) }
-  world.settings = { ...short, engine, skew: null, sessionTimeoutMs: 12_000 }
+  // A proxy may hide that the store is MinIO.
+  const isRecognized = !env.oneIn(4)
+  world.settings = { ...short, engine, skew: null, sessionTimeoutMs: 12_000, locksKeys: () => isRecognized }
   await startBrokers(world, 3)
   const load = { partitions: 2, batchesMax: 30, pauseMs: 300 }
   const topics = await Promise.all([plainTopic(world, 'plain', load), transactionalTopic(world, 'transactional', split(world, load, 200))])
@@ -191,6 +193,7 @@ export async function locksScript(world: ClusterWorld): Promise<void> {
   const owner = world.leader(world.pick(topics)!.partitions[0]) ?? world.leader()!
   const endMs = env.nowMs + 9000 + env.below(9000)
   lockSegments(world, owner, endMs - env.nowMs)
+  if (env.oneIn(3)) lockHeartbeat(world, owner, endMs - env.nowMs)
   // This prolongs the time in which the owner does not know whether its skip counts.
   const lateEntries = { prefix: 'meta/journal/', operations: ['putIfAbsent'], landLate: 1, lateMs: [1, 4000], untilMs: endMs } as const
   if (env.oneIn(2)) owner.door.rules = [lateEntries, ...owner.door.rules]

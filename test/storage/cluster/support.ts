@@ -81,7 +81,7 @@ export class TestNode {
 
 export class Members {
   readonly env: SimulatedEnv
-  readonly store = new MemoryStore()
+  readonly store: MemoryStore
   /** In the order of their starts. */
   readonly nodes: TestNode[] = []
   readonly network: VirtualNetwork
@@ -90,10 +90,14 @@ export class Members {
   /** For the brokers that start from now on; see `EngineOptions`. */
   flushedKeptMs = 0
   lane: LaneOptions | undefined
+  locksKeys: boolean
   backlogBytesMax: number | undefined
 
-  constructor(seed: number) {
+  /** With `isMinio`, the brokers know that the store locks keys, and its objects have virtual times. */
+  constructor(seed: number, isMinio = false) {
     this.env = new SimulatedEnv(seed)
+    this.store = new MemoryStore(isMinio ? { clock: this.env.clock } : undefined)
+    this.locksKeys = isMinio
     this.network = new VirtualNetwork(this.env.clock)
   }
 
@@ -136,6 +140,7 @@ export class Members {
         ...(this.lane && { lane: this.lane }),
       },
       flushIntervalMs: 60_000,
+      locksKeys: () => this.locksKeys,
       gate: async (operation, key) => {
         await sleep((operation.startsWith('put') ? 90 : 55) + 20 * random())
         await node.gate?.(operation, key)

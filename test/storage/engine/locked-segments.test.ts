@@ -146,3 +146,28 @@ for (const [when, prepare] of Object.entries(withoutSkip)) {
     assert.ok(s.env.nowMs > 20_000 && s.broker.journal.state.level < skipsLevel)
   })
 }
+
+test('once a late segment is being tested, a read alone does not prove it, since a copy may have been interrupted', async () => {
+  const env = new SimEnv(1)
+  const store = new MemoryStore({ clock: env.clock })
+  const story = async () => {
+    const options = { lane: { ...engineOptions.lane, resendShare: 0.02 } }
+    const broker = await TestBroker.start(env, store, { flushIntervalMs: 300_000, options, locksKeys: () => true })
+    const topic = await broker.createTopic('orders')
+    await broker.produce(topic, ['first'])
+    const key = laneSegmentKey(1, broker.engine.incarnation, broker.engine.committedSeq)
+    const [putIfAbsent, getRange] = [store.putIfAbsent.bind(store), store.getRange.bind(store)]
+    // The write and its hedged copy hang. The first copy of the test leaves an object and fails, and the slow read then finds that.
+    let writes = 0
+    store.putIfAbsent = async (asked, body) => {
+      if (asked !== key) return await putIfAbsent(asked, body)
+      if (++writes <= 2) await env.clock.sleep(8000)
+      const outcome = await putIfAbsent(asked, body)
+      return writes > 2 && env.nowMs < 8000 ? { kind: 'unknown', cause: new StoreError('unavailable', 'status 502') } : outcome
+    }
+    store.getRange = (...args) => env.clock.sleep(2000).then(() => getRange(...args))
+    assert.equal(await broker.produce(topic, ['second']), 'durable')
+    assert.ok(writes > 2 && env.nowMs > 8000, `${writes} writes, ${env.nowMs} ms`)
+  }
+  await env.run(story())
+})

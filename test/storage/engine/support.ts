@@ -81,6 +81,8 @@ export class TestBroker {
       readonly isJson?: boolean
       readonly parquet?: InlineParquet
       readonly isReadOnly?: boolean
+      /** The broker takes the store for MinIO. */
+      readonly locksKeys?: () => boolean
       readonly signal?: AbortSignal
       /** Takes the place of `StorageEngine.start`. */
       readonly start?: (deps: EngineDependencies) => Promise<StorageEngine>
@@ -88,7 +90,7 @@ export class TestBroker {
   ): Promise<TestBroker> {
     const store = new GatedStore(inner, settings.gate ?? (() => undefined))
     const isReadOnly = settings.isReadOnly ?? false
-    const journal = await Journal.open(store, env, { isReadOnly })
+    const journal = await Journal.open(store, env, { isReadOnly, locksKeys: settings.locksKeys })
     const parquet = settings.parquet ?? new InlineParquet()
     const fenced: string[] = []
     const warnings: string[] = []
@@ -98,6 +100,7 @@ export class TestBroker {
     const deps: EngineDependencies = {
       env,
       store,
+      locksKeys: settings.locksKeys,
       journal,
       workers: parquet,
       checkpoints: new InlineCheckpointEngine(),

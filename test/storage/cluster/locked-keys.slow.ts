@@ -1,0 +1,165 @@
+/** Three brokers on a store that locks keys as MinIO does: a lock that a failed host has left, and slowness that only looks like one. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { skipsOf } from '../../../storage/journal/cluster-state.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
+import { heartbeatKey, journalKey, laneSegmentKey, spareHeartbeatKey } from '../../../storage/paths.ts'
+import { keysOf } from '../engine/support.ts'
+import { Members, session } from './support.ts'
+
+const LOCK_MS = 120_000
+const isWrite = operation => operation.startsWith('put') || operation === 'delete'
+
+function scenario(name, body, seed = 1) {
+  test(name, () => {
+    const cluster = new Members(seed, true)
+    return cluster.env.run(setUp(cluster).then(body))
+  })
+}
+
+async function setUp(cluster) {
+  const nodes = await cluster.start(3)
+  const topic = await nodes[0].createTopic()
+  await cluster.produce([topic])
+  const leader = cluster.leaderOf(topic)
+  const { engine, journal } = leader.broker
+  const now = () => cluster.env.clock.monotonic()
+  const gateAll = gate => nodes.forEach(node => (node.gate = gate))
+  /** Writes of the keys time out, and every request takes `latencyMs` longer. */
+  const lock = (keys, latencyMs = 0) => {
+    const endMs = now() + LOCK_MS
+    gateAll(async (operation, key) => {
+      await cluster.pass(latencyMs)
+      if (!isWrite(operation) || !keys.includes(key) || now() > endMs) return
+      await cluster.pass(10_000)
+      throw new StoreError('timeout', 'no answer')
+    })
+  }
+  const nextSegment = () => laneSegmentKey(engine.lane.brokerId, engine.incarnation, engine.committedSeq)
+  const skips = () => skipsOf(journal.state, engine.lane).length
+  const warnings = () => nodes.flatMap(({ broker }) => broker.warnings)
+  const assertNoFailover = async () => assert.deepEqual([await cluster.liveIds(), cluster.leaderOf(topic) === leader], [[0, 1, 2], true])
+  return { cluster, nodes, topic, leader, engine, now, gateAll, lock, nextSegment, skips, warnings, assertNoFailover }
+}
+
+for (const hasHeartbeat of [false, true])
+  for (const [latencyMs, limitMs] of [
+    [0, 8000],
+    [500, 15_000],
+    [1300, 21_000],
+  ])
+    scenario(
+      `a locked segment ${hasHeartbeat ? 'and heartbeat ' : ''}cause a skip and no failover, at ${latencyMs} ms a request`,
+      async s => {
+        s.lock([s.nextSegment(), ...(hasHeartbeat ? [heartbeatKey(s.engine.incarnation)] : [])], latencyMs)
+        const pauseMs = await s.cluster.produce([s.topic])
+        assert.ok(pauseMs < limitMs, `${pauseMs} ms`)
+        await s.cluster.pass(30_000)
+        assert.deepEqual([s.skips(), s.leader.member.isCutOff], [1, false])
+        await s.assertNoFailover()
+      },
+    )
+
+for (const latencyMs of [0, 700])
+  scenario(`the skip is recorded at least 3 s before a peer would fence the broker, at ${latencyMs} ms a request`, async s => {
+    s.lock([s.nextSegment()], latencyMs)
+    const { journal } = s.leader.broker
+    let skipMs
+    // The entry is held back at the moment at which it would have landed.
+    const gate = s.leader.gate
+    s.leader.gate = async (operation, key) => {
+      await gate(operation, key)
+      if (operation !== 'putIfAbsent' || key !== journalKey(journal.state.version + 1)) return
+      skipMs ??= s.now()
+      await s.cluster.pass(LOCK_MS)
+    }
+    void s.leader.broker.produce(s.topic, ['record'])
+    await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3)
+    assert.ok(s.now() - skipMs > (latencyMs === 0 ? 9000 : 3000), `${s.now() - skipMs} ms`)
+  })
+
+scenario('a broker that dies after a locked heartbeat is replaced in time, and its spare heartbeat is deleted', async s => {
+  s.lock([heartbeatKey(s.engine.incarnation)])
+  await s.cluster.pass(20_000)
+  s.gateAll(null)
+  await s.cluster.pass(15_000)
+  const spare = () => keysOf(s.cluster.store, spareHeartbeatKey(s.engine.incarnation))
+  assert.equal((await spare()).length, 1)
+  s.leader.kill()
+  assert.ok((await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3)) < session.timeoutMs)
+  await s.cluster.produce([s.topic])
+  await s.cluster.until(async () => (await spare()).length === 0, 120_000)
+})
+
+scenario('a broker whose heartbeat is locked still replaces a dead one', async s => {
+  const others = s.nodes.filter(node => node !== s.leader)
+  s.lock(others.map(({ broker }) => heartbeatKey(broker.engine.incarnation)))
+  s.leader.kill()
+  assert.ok((await s.cluster.produce([s.topic])) < 20_000)
+})
+
+scenario('a broker that can write nothing is replaced', async s => {
+  s.leader.gate = operation => (isWrite(operation) ? s.cluster.pass(LOCK_MS) : undefined)
+  assert.ok((await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3)) < session.timeoutMs + 1000)
+})
+
+scenario('while reads take 30 s and block heartbeats, no broker is replaced, also after a new journal entry', async s => {
+  const readers = new Map()
+  s.gateAll(async (operation, key) => {
+    if (isWrite(operation)) while (readers.get(key) > 0) await s.cluster.pass(250)
+    if (!operation.startsWith('get') || (await s.cluster.store.head(key)) === null) return
+    readers.set(key, (readers.get(key) ?? 0) + 1)
+    await s.cluster.pass(30_000)
+    readers.set(key, readers.get(key) - 1)
+  })
+  for (let second = 0; second < 200; second += 5) {
+    if (second % 70 === 0) await s.leader.broker.journal.append(() => [{ type: 'bundle-assigned', bundle: s.topic }])
+    assert.ok((await s.cluster.produce([s.topic])) < 1000)
+    assert.equal(s.leader.member.isCutOff, false)
+    await s.cluster.pass(5000)
+  }
+  await s.assertNoFailover()
+})
+
+scenario('polls never read a journal entry that does not exist', async s => {
+  const missing = []
+  s.gateAll(async (operation, key) => {
+    if (operation !== 'list' && !isWrite(operation) && key.startsWith('meta/journal/') && (await s.cluster.store.head(key)) === null)
+      missing.push(key)
+  })
+  for (let i = 0; i < 5; i++) await s.nodes[0].broker.journal.append(() => [{ type: 'bundle-assigned', bundle: s.topic }])
+  await s.cluster.pass(5000)
+  assert.equal(new Set(s.nodes.map(({ broker }) => broker.journal.state.version)).size, 1)
+  assert.deepEqual(missing, [])
+})
+
+scenario('one write that holds its key for 5 s is not skipped', async s => {
+  const [key, endMs] = [s.nextSegment(), s.now() + 5000]
+  s.gateAll((_, asked) => (asked === key ? s.cluster.pass(Math.max(0, endMs - s.now())) : undefined))
+  await s.cluster.produce([s.topic])
+  await s.cluster.pass(10_000)
+  assert.deepEqual([s.skips(), s.warnings()], [0, []])
+})
+
+for (const medianMs of [200, 600])
+  scenario(`an overloaded store with a median of ${medianMs} ms and writes of up to 9 s causes no skip, failover or warning`, async s => {
+    const { random } = s.cluster.env
+    const freeMs = new Map()
+    let outliers = 0
+    s.gateAll(async (operation, key) => {
+      // A slow write holds the lock on its key, so its copies wait too.
+      const isOutlier = /^lanes\/\d+\/\d+\/\d+$/.test(key) && operation === 'putIfAbsent' && !freeMs.has(key) && random() < 0.1
+      const ms = isOutlier ? 2000 + 7000 * random() : medianMs * 2 ** (2 * random() - 1)
+      if (operation === 'putIfAbsent' && !freeMs.has(key)) freeMs.set(key, s.now() + ms)
+      outliers += Number(isOutlier && ms > 7000)
+      await s.cluster.pass(Math.max(ms, (freeMs.get(key) ?? 0) - s.now()))
+    })
+    while (outliers < 4) await s.cluster.produce([s.topic])
+    assert.equal(s.skips(), 0)
+    await s.assertNoFailover()
+    // Every release reports a write that takes more than half of the session timeout.
+    assert.deepEqual(
+      s.warnings().filter(message => !message.startsWith('this broker cannot write its lane')),
+      [],
+    )
+  })
