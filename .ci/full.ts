@@ -73,8 +73,15 @@ export const full: readonly Suite[] = [
       stage('upgrade-splits', failover('rolling|splits', '--upgrade')),
     ],
   },
-  // Ceph is downloaded by this stage, and its servers fill both cores.
-  { name: 'stores', mode: 'alone', stages: [stage('ceph', tests('test/stores/ceph/run.ts'))] },
+  {
+    name: 'stores',
+    mode: 'alone',
+    stages: [
+      // Ceph is downloaded by this stage, and its servers fill both cores.
+      stage('ceph', tests('test/stores/ceph/run.ts')),
+      stage('minio-hosts', 'node test/minio-hosts/main.ts kill:3 roll drained-roll freeze'),
+    ],
+  },
   {
     name: 'reference',
     mode: 'alone',

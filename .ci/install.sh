@@ -22,6 +22,7 @@ missing=()
 for program in kcat haproxy chromium prometheus; do command -v $program >/dev/null || missing+=("$program"); done
 command -v nft >/dev/null || missing+=(nftables)
 command -v tc >/dev/null || missing+=(iproute2)
+[ -x /usr/sbin/nginx ] || missing+=(nginx-light)
 [ -x /usr/sbin/mariadbd ] || missing+=(mariadb-server-core mariadb-client-core)
 if ((${#missing[@]} > 0)); then
   apt-get update -qq
