@@ -34,7 +34,7 @@ export function BrokerTable({ brokers }: { brokers: readonly Broker[] }): ReactN
 }
 
 function Status({ status }: { status: BrokerStatus | null }): ReactNode {
-  const trouble = status === null ? 'No answer' : status.notReady
+  const trouble = status === null ? 'Not responding' : status.notReady
   return (
     <Badge tone={trouble === null ? 'good' : 'danger'} hasDot>
       {trouble ?? 'Ready'}

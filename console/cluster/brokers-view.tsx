@@ -16,7 +16,7 @@ export function BrokersView(): ReactNode {
   const placement = overview.data?.placement
   return (
     <Page title="Brokers" lead={brokers.data && `Cluster ${brokers.data.clusterId}`}>
-      <Card {...(placement && { title: `Leaders: ${placement.mode}`, note: placement.reason })}>
+      <Card {...(placement && { title: `Leader placement: ${placement.mode}`, note: placement.reason })}>
         <Loaded query={brokers}>{data => <BrokerTable brokers={(overview.data ?? data).brokers} />}</Loaded>
       </Card>
       <Settings />
@@ -38,12 +38,12 @@ function Settings(): ReactNode {
   const matches = useFilter()
   const filters = (
     <>
-      <ParamCheckbox label="Only those that are set" name="set" />
+      <ParamCheckbox label="Hide defaults" name="set" />
       <Filter label="Filter settings" />
     </>
   )
   return (
-    <Card title={`Settings of broker ${broker}`} note="A broker reads them at its start." actions={filters}>
+    <Card title={`Broker ${broker} settings`} note="Settings are read at broker startup." actions={filters}>
       <Loaded query={query}>
         {({ settings }) => {
           const rows = settings.filter(({ name, doc, isDefault }) => matches(`${name} ${doc}`) && !(isDefault && params.has('set')))

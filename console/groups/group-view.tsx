@@ -17,8 +17,8 @@ import { ResetOffsets } from './reset-offsets.tsx'
 const age = (seconds: number | null): string => duration(seconds === null ? null : seconds * 1000)
 
 const missing = (
-  <Empty icon={SearchX} title="There is no such group" action={<a href="#/groups">See all groups</a>}>
-    It may have been deleted, or its offsets have expired.
+  <Empty icon={SearchX} title="Group not found" action={<a href="#/groups">View all groups</a>}>
+    It may have been deleted, or its offsets may have expired.
   </Empty>
 )
 
@@ -44,10 +44,10 @@ export function GroupView({ id }: { id: string }): ReactNode {
               <Stat label="Lag" note={lagNote(group)}>
                 {count(group.lag)}
               </Stat>
-              <Stat label="Behind by" note="Age of the oldest of them">
+              <Stat label="Behind by" note="Age of the oldest unconsumed record">
                 {age(group.lagSeconds)}
               </Stat>
-              <Stat label="Members" note={`${plural(group.partitions.length, 'partition')} of ${plural(group.topics.length, 'topic')}`}>
+              <Stat label="Members" note={`${plural(group.partitions.length, 'partition')} in ${plural(group.topics.length, 'topic')}`}>
                 {count(group.members.length)}
               </Stat>
               <Stat label="Type" note={group.assignor}>
@@ -70,7 +70,7 @@ export function GroupView({ id }: { id: string }): ReactNode {
                 rows={group.members}
                 columns={memberColumns}
                 keyOf={member => member.id}
-                empty={<Empty icon={UserRoundX} title="No consumer is running" />}
+                empty={<Empty icon={UserRoundX} title="No active members" />}
               />
             </Card>
           </>
@@ -82,7 +82,7 @@ export function GroupView({ id }: { id: string }): ReactNode {
 
 function lagNote({ partitions }: GroupDetail): string {
   const uncommitted = partitions.filter(({ offset, lag }) => offset === null && (lag ?? 0) > 0).length
-  return uncommitted === 0 ? 'Records not consumed' : `Includes all of ${plural(uncommitted, 'partition')} without a commit`
+  return uncommitted === 0 ? 'Unconsumed records' : `Includes all records in ${plural(uncommitted, 'partition')} with no committed offset`
 }
 
 function lagColumns(group: GroupDetail): Column<PartitionLag>[] {
@@ -93,7 +93,7 @@ function lagColumns(group: GroupDetail): Column<PartitionLag>[] {
       title: 'Topic',
       sortBy: ({ topic }) => topic,
       cell: ({ topic, partition, offset }) => (
-        <a className="name" href={href(['topics', topic, 'messages'], { partition, offset })} title="The next messages of the group">
+        <a className="name" href={href(['topics', topic, 'messages'], { partition, offset })} title="View the next messages for this group">
           {topic}
         </a>
       ),
@@ -103,7 +103,7 @@ function lagColumns(group: GroupDetail): Column<PartitionLag>[] {
       title: 'Member',
       cell: ({ member }) => <span className="muted name">{member === null ? '–' : (clients.get(member) ?? member)}</span>,
     },
-    { title: 'Offset', kind: 'number', cell: ({ offset }) => count(offset) },
+    { title: 'Committed offset', kind: 'number', cell: ({ offset }) => count(offset) },
     { title: 'End offset', kind: 'number', cell: ({ endOffset }) => count(endOffset) },
     { title: 'Behind by', kind: 'number', sortBy: ({ lagSeconds }) => lagSeconds, cell: ({ lagSeconds }) => age(lagSeconds) },
     {
@@ -146,18 +146,18 @@ const memberColumns: readonly Column<GroupMember>[] = [
 function Actions({ group }: { group: GroupDetail }): ReactNode {
   const deleteOffsets = async (values: Values): Promise<string> => {
     await api.call('DELETE /groups/:group/topics/:topic', { group: group.id, topic: values.text('topic') })
-    return `Deleted the offsets in ${values.text('topic')}`
+    return `Deleted the offsets for ${values.text('topic')}`
   }
   const deleteGroup = async (): Promise<string> => {
     await api.call('DELETE /groups/:group', { group: group.id })
     navigate(['groups'])
     return 'Deleted the group'
   }
-  const effect = 'Its consumers then start as auto.offset.reset says, so they may repeat or skip records. This cannot be undone.'
+  const effect = 'Its consumers will fall back to auto.offset.reset, so they may reprocess or skip records. This cannot be undone.'
   const offsetsDialog = (
     <FormDialog
       title="Delete offsets"
-      description={`The group loses its offsets in one topic. ${effect}`}
+      description={`Deletes the group’s committed offsets for one topic. ${effect}`}
       action="Delete offsets"
       isDestructive
       onSubmit={deleteOffsets}
@@ -168,7 +168,7 @@ function Actions({ group }: { group: GroupDetail }): ReactNode {
   const groupDialog = (
     <FormDialog
       title="Delete group"
-      description={`The group ${groupTitle(group.id)} loses all of its offsets. ${effect}`}
+      description={`Deletes the group ${groupTitle(group.id)} and all of its committed offsets. ${effect}`}
       action="Delete group"
       isDestructive
       onSubmit={deleteGroup}

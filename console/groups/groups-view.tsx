@@ -13,7 +13,7 @@ import { Empty, Loaded } from '../ui/states.tsx'
 
 export function GroupsView(): ReactNode {
   return (
-    <Page title="Groups" lead="Consumer, share and streams groups, and how far behind they are.">
+    <Page title="Groups" lead="Consumer groups, share groups and streams groups, with their lag.">
       <GroupList />
     </Page>
   )
@@ -52,7 +52,7 @@ function GroupTable({ groups, topic }: { groups: readonly GroupSummary[]; topic:
   const matches = useFilter()
   const listed = groups.filter(group => !isInternal(group) || params.has('internal'))
   const none = (
-    <Empty icon={Waypoints} title={topic ? 'No group reads this topic' : 'No groups yet'}>
+    <Empty icon={Waypoints} title={topic ? 'No groups consume this topic' : 'No groups yet'}>
       A group appears when a consumer with a group id subscribes to a topic.
     </Empty>
   )

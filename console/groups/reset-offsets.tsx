@@ -15,10 +15,10 @@ type Route = 'POST /groups/:group/reset'
 type Move = Output<Route>['partitions'][number]
 
 const targets: Options = [
-  ['earliest', 'The oldest record'],
-  ['latest', 'The end'],
-  ['time', 'A time'],
-  ['offset', 'An offset'],
+  ['earliest', 'Earliest'],
+  ['latest', 'Latest'],
+  ['time', 'Timestamp'],
+  ['offset', 'Specific offset'],
   ['shift', 'Shift by'],
 ]
 
@@ -34,9 +34,9 @@ const shiftOf = ({ from, to }: Move): number => to - (from ?? to)
 const columns: readonly Column<Move>[] = [
   { title: 'Topic', cell: ({ topic }) => <span className="name">{topic}</span> },
   { title: 'Partition', kind: 'number', cell: ({ partition }) => partition },
-  { title: 'Now', kind: 'number', cell: ({ from }) => count(from) },
-  { title: 'After', kind: 'number', cell: ({ to }) => <strong>{count(to)}</strong> },
-  { title: 'Lag after', kind: 'number', cell: ({ lag }) => count(lag) },
+  { title: 'Current offset', kind: 'number', cell: ({ from }) => count(from) },
+  { title: 'New offset', kind: 'number', cell: ({ to }) => <strong>{count(to)}</strong> },
+  { title: 'New lag', kind: 'number', cell: ({ lag }) => count(lag) },
 ]
 
 export function ResetOffsets({ id, topics }: { id: string; topics: readonly string[] }): ReactNode {
@@ -67,26 +67,30 @@ export function ResetOffsets({ id, topics }: { id: string; topics: readonly stri
     >
       {members > 0 && (
         <Notice tone="warning" title={`The group has ${plural(members, 'member')}.`}>
-          Stop its consumers first; they would overwrite the new offsets.
+          Stop its consumers first, or they will overwrite the new offsets.
         </Notice>
       )}
       <div className="fields">
         <SelectField
           label="Topic"
-          options={[['', 'All topics of the group'], ...topics]}
+          options={[['', 'All topics in the group'], ...topics]}
           onChange={event => setChoice({ ...choice, topic: event.target.value })}
         />
         <TextField
           label="Partitions"
-          placeholder={topic === '' ? 'All' : 'All, or such as 0, 2'}
+          placeholder={topic === '' ? 'All' : 'All, or a list: 0, 2'}
           disabled={topic === ''}
           onChange={event => setChoice({ ...choice, partitions: event.target.value })}
         />
-        <SelectField label="Move to" options={targets} onChange={event => setChoice({ ...choice, kind: event.target.value, amount: '' })} />
+        <SelectField
+          label="Reset to"
+          options={targets}
+          onChange={event => setChoice({ ...choice, kind: event.target.value, amount: '' })}
+        />
         {kind !== 'earliest' && kind !== 'latest' && (
           <TextField
             key={kind}
-            label={kind === 'time' ? 'Local time' : kind === 'offset' ? 'Offset' : 'Records; negative goes back'}
+            label={kind === 'time' ? 'Local time' : kind === 'offset' ? 'Offset' : 'Records (negative to rewind)'}
             type={kind === 'time' ? 'datetime-local' : 'number'}
             step={1}
             onChange={event => setChoice({ ...choice, amount: event.target.value })}
@@ -103,7 +107,7 @@ function Preview({ moves }: { moves: readonly Move[] }): ReactNode {
   return (
     <div className="card">
       <p className="strip" role="status">
-        The group will read {plural(repeated, 'record')} again and skip {count(skipped)}.
+        The group will reprocess {plural(repeated, 'record')} and skip {count(skipped)}.
       </p>
       <DataTable label="Preview" rows={moves} columns={columns} keyOf={({ topic, partition }) => `${topic} ${partition}`} pageSize={6} />
     </div>

@@ -82,6 +82,6 @@ export async function signOut(): Promise<void> {
 }
 
 function notTold(error: Error): never {
-  trouble = new Error(`You are signed out of the console, but maybe not of the provider: ${error.message}`)
+  trouble = new Error(`You are signed out of the console, but may still be signed in to the identity provider: ${error.message}`)
   throw trouble
 }

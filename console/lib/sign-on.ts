@@ -32,7 +32,7 @@ export async function finish(): Promise<ProviderSession | null> {
   if (!new URLSearchParams(query).has('state')) return null
   begun.set(null)
   history.replaceState(null, '', redirectUri + (kept?.hash ?? ''))
-  if (kept === null) throw new Error(`This sign-in did not begin in this tab, or not at ${redirectUri}. Sign in again.`)
+  if (kept === null) throw new Error(`This sign-in was started in another tab, or at a URL other than ${redirectUri}. Sign in again.`)
   return sessionOf(await ask('finish', { attempt: kept.attempt, query }))
 }
 

@@ -28,14 +28,14 @@ const groupColumns: readonly Column<LinkStatus['copiedGroups'][number]>[] = [
       </a>
     ),
   },
-  { title: 'At the source', cell: ({ sourceState }) => sourceState },
+  { title: 'State at source', cell: ({ sourceState }) => sourceState },
   { title: 'Topics', cell: ({ topics }) => topics.join(', ') },
 ]
 
 function applicationColumns(link: string): Column<LinkStatus['applications'][number]>[] {
   return [
     { title: 'Application', cell: ({ name }) => name },
-    { title: 'Kind', cell: ({ kind }) => kind },
+    { title: 'Type', cell: ({ kind }) => kind },
     { title: 'State', cell: one => (one.isReady ? <Badge tone="good">{readinessText(one)}</Badge> : readinessText(one)) },
     { title: 'Topics', cell: ({ topics }) => topics.join(', ') },
     {
@@ -43,7 +43,7 @@ function applicationColumns(link: string): Column<LinkStatus['applications'][num
       kind: 'actions',
       cell: ({ name, missing }) =>
         missing.length > 0 && (
-          <DialogButton label={`Link all topics of ${name}`} icon={Cable} kind="icon">
+          <DialogButton label={`Mirror all topics used by ${name}`} icon={Cable} kind="icon">
             <AddApplication link={link} name={name} />
           </DialogButton>
         ),
@@ -67,7 +67,7 @@ function mirrorColumns(link: string): Column<LinkStatus['mirrors'][number]>[] {
     },
     { title: 'State', cell: ({ state, problem }) => <Badge tone={problem === null ? 'plain' : 'danger'}>{state}</Badge> },
     { title: 'Lag', kind: 'number', sortBy: ({ lag }) => lag ?? -1, cell: ({ lag }) => count(lag) },
-    { title: 'Last write at the source', cell: ({ lastWriteAt }) => ago(lastWriteAt) },
+    { title: 'Last write at source', cell: ({ lastWriteAt }) => ago(lastWriteAt) },
     { title: 'Problem', cell: ({ problem }) => problem && sentence(problem) },
     {
       title: 'Actions',
@@ -103,11 +103,13 @@ export function LinkView({ name }: { name: string }): ReactNode {
       </DialogButton>
     </>
   )
-  const schemas = link?.schemaRegistry ? `, and the schemas of ${link.schemaRegistry}` : ''
-  const lead = link && `Mirrors ${link.topics} of ${link.bootstrap}${schemas}. Producers are ${link.forward ? 'passed on' : 'refused'}.`
+  const schemas = link?.schemaRegistry ? `, and schemas from ${link.schemaRegistry}` : ''
+  const lead =
+    link &&
+    `Mirrors topics matching ${link.topics} from ${link.bootstrap}${schemas}. Produce requests are ${link.forward ? 'forwarded to the source' : 'rejected'}.`
   return (
     <Page title={name} parent={['Links', href(['links'])]} badges={link && <LinkBadge link={link} />} lead={lead} actions={actions}>
-      <Loaded query={query} missing={<Empty icon={Cable} title="There is no such link" />}>
+      <Loaded query={query} missing={<Empty icon={Cable} title="Link not found" />}>
         {({ problem, mirrors, copiedGroups, copiedSchemas, applications, warnings }) => (
           <>
             {problem !== null && <Notice tone="danger" title={sentence(problem)} />}
@@ -141,17 +143,20 @@ function Promote({ link, topic }: OfMirror): ReactNode {
   const promote = async (values: Values): Promise<string> => {
     const force = values.optional('force') !== undefined
     const [promoted] = (await api.call('POST /links/:link/promote', { link, topics: [topic], force })).topics
-    const cut = promoted?.mayCutTransactions === true ? '. Its last transactions may be here only in part' : ''
+    const cut = promoted?.mayCutTransactions === true ? '. Its most recent transactions may have been copied only partially' : ''
     if (promoted?.isSourceKnown === false)
-      return `Promoted ${topic}. The source has not answered, so its newest records may be missing${cut}`
+      return `Promoted ${topic}. The source cluster did not respond, so its latest records may be missing${cut}`
     return promoted?.missing
-      ? `Promoted ${topic}, which lacks ${plural(promoted.missing, 'offset')} of the source${cut}`
+      ? `Promoted ${topic}, which is missing ${plural(promoted.missing, 'offset')} from the source${cut}`
       : `Promoted ${topic}`
   }
-  const description = 'It becomes an ordinary topic. Its clients cannot go back to the source afterwards.'
+  const description = 'The mirror becomes a regular topic. Its clients cannot switch back to the source cluster afterwards.'
   return (
     <FormDialog title="Promote topic" description={description} action="Promote" confirmation={topic} isDestructive onSubmit={promote}>
-      <Checkbox label="Also if the source is gone, ahead, or has other producers, or if that parts an application" name="force" />
+      <Checkbox
+        label="Force: promote even if the source is unreachable, is ahead or has other producers, or if some of an application’s topics would stay behind"
+        name="force"
+      />
     </FormDialog>
   )
 }
@@ -159,9 +164,16 @@ function Promote({ link, topic }: OfMirror): ReactNode {
 function AddApplication({ link, name }: { link: string; name: string }): ReactNode {
   const add = async (): Promise<string> => {
     await api.call('PATCH /links/:link', { link, applications: [name] })
-    return `Linked all topics of ${name}`
+    return `Added all topics used by ${name} to the link`
   }
-  return <FormDialog title="Link application" description="Its missing topics become mirrors." action="Link topics" onSubmit={add} />
+  return (
+    <FormDialog
+      title="Add application to link"
+      description="Creates mirrors for the application’s topics that are not mirrored yet."
+      action="Add topics"
+      onSubmit={add}
+    />
+  )
 }
 
 function Restart({ link, topic }: OfMirror): ReactNode {
@@ -170,8 +182,13 @@ function Restart({ link, topic }: OfMirror): ReactNode {
     return `Restarted ${topic}`
   }
   return (
-    <FormDialog title="Restart mirror" description="It stops again if its reason remains." action="Restart" onSubmit={restart}>
-      <Checkbox label="Go on without the records that are deleted or cannot be copied" name="skipLost" />
+    <FormDialog
+      title="Restart mirror"
+      description="The mirror will stop again unless the cause has been fixed."
+      action="Restart"
+      onSubmit={restart}
+    >
+      <Checkbox label="Skip records that were deleted at the source or cannot be copied" name="skipLost" />
     </FormDialog>
   )
 }
@@ -183,8 +200,8 @@ function SetPaused({ link, paused }: { link: string; paused: boolean }): ReactNo
   }
   const action = paused ? 'Pause link' : 'Resume link'
   const description = paused
-    ? 'Nothing is copied. A mirror stops if the source deletes records meanwhile.'
-    : 'The mirrors go on where they are.'
+    ? 'Nothing is copied while the link is paused. A mirror stops if the source deletes records before they are copied.'
+    : 'The mirrors resume where they left off.'
   return <FormDialog title={action} description={description} action={action} onSubmit={change} />
 }
 
@@ -193,11 +210,20 @@ function DeleteLink({ link }: { link: string }): ReactNode {
     const { promoted } = await api.call('DELETE /links/:link', { link, force: values.optional('force') !== undefined })
     location.hash = href(['links'])
     const lacking = promoted.filter(({ missing, isSourceKnown }) => missing > 0 || !isSourceKnown).length
-    return lacking === 0 ? `Deleted ${link}` : `Deleted ${link}. ${plural(lacking, 'topic')} may lack the newest records of the source`
+    return lacking === 0
+      ? `Deleted ${link}`
+      : `Deleted ${link}. ${plural(lacking, 'topic')} may be missing the latest records from the source`
   }
   return (
-    <FormDialog title="Delete link" description="Its topics stay." action="Delete link" confirmation={link} isDestructive onSubmit={remove}>
-      <Checkbox label="Promote the remaining mirrors by force" name="force" />
+    <FormDialog
+      title="Delete link"
+      description="The link is deleted, but its topics are kept."
+      action="Delete link"
+      confirmation={link}
+      isDestructive
+      onSubmit={remove}
+    >
+      <Checkbox label="Force-promote the remaining mirrors" name="force" />
     </FormDialog>
   )
 }

@@ -42,13 +42,13 @@ export function LinksView(): ReactNode {
     </DialogButton>
   )
   return (
-    <Page title="Links" lead="They mirror topics of another cluster, with the same offsets." actions={create}>
+    <Page title="Links" lead="Links mirror topics from another Kafka cluster and preserve their offsets." actions={create}>
       <Card>
         <Loaded query={query}>
           {({ links }) =>
             links.length === 0 ? (
               <Empty icon={Cable} title="No links yet">
-                A link makes tables of the topics of your Kafka, and moves their clients when you are ready.
+                A link mirrors topics from your Kafka cluster into tables, so you can migrate their clients when you are ready.
               </Empty>
             ) : (
               <DataTable label="Links" rows={links} columns={columns} keyOf={({ name }) => name} />
@@ -89,13 +89,30 @@ function CreateLink(): ReactNode {
   return (
     <FormDialog title="Create a link" action="Create" onSubmit={create}>
       <TextField label="Name" name="name" required />
-      <TextField label="Source" name="bootstrap" placeholder="kafka:9092" required />
-      <TextField label="Topics" name="topics" hint="Regular expressions, with commas." defaultValue=".*" />
-      <TextField label="Applications" name="applications" hint="Groups, with commas. All their topics are added." />
-      <TextField label="Groups" name="groups" hint="Those whose offsets are copied." defaultValue=".*" />
-      <TextField label="File for TLS and SASL" name="commandConfig" hint="A client.properties that each broker has in link.config.dir." />
-      <TextField label="Schema registry" name="schemaRegistry" hint="Its schemas are copied. Default: schema.registry.url in that file." />
-      <Checkbox label="Pass producers on to the source" name="forward" defaultChecked />
+      <TextField label="Source bootstrap servers" name="bootstrap" placeholder="kafka:9092" required />
+      <TextField label="Topics" name="topics" hint="Comma-separated regular expressions." defaultValue=".*" />
+      <TextField
+        label="Applications"
+        name="applications"
+        hint="Comma-separated group ids. All topics that these applications use are mirrored too."
+      />
+      <TextField
+        label="Groups"
+        name="groups"
+        hint="Groups whose offsets are copied, as comma-separated regular expressions."
+        defaultValue=".*"
+      />
+      <TextField
+        label="Client config file (TLS and SASL)"
+        name="commandConfig"
+        hint="Name of a .properties file that exists in link.config.dir on every broker."
+      />
+      <TextField
+        label="Schema registry"
+        name="schemaRegistry"
+        hint="URL of the registry to copy schemas from. Default: schema.registry.url in the client config file."
+      />
+      <Checkbox label="Forward produce requests to the source cluster" name="forward" defaultChecked />
     </FormDialog>
   )
 }

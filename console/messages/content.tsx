@@ -55,7 +55,7 @@ function Present({ title, content, decoded, subject, file }: ContentProps & { co
             {typeNames[decoded.type]}, id {decoded.schema?.slice(0, 10)}
           </a>
         )}
-        <span className="segments end" role="group" aria-label={`Format of the ${title.toLowerCase()}`}>
+        <span className="segments end" role="group" aria-label={`${title} format`}>
           {formats.map(name => (
             <button key={name} type="button" aria-pressed={name === format} onClick={() => setFormat(name)}>
               {name}
@@ -75,7 +75,7 @@ function Present({ title, content, decoded, subject, file }: ContentProps & { co
       </div>
       {decoded?.error && (
         <p className="content-note muted">
-          Not decoded{decoded.type === null && decoded.schema !== null && ` with schema ${decoded.schema}`}: {decoded.error}.
+          Could not be decoded{decoded.type === null && decoded.schema !== null && ` with schema ${decoded.schema}`}: {decoded.error}.
         </p>
       )}
       <div className="content-body" tabIndex={0}>
@@ -83,7 +83,7 @@ function Present({ title, content, decoded, subject, file }: ContentProps & { co
         {format === 'Text' && <pre className="wrapped">{text.slice(0, shownMax)}</pre>}
         {format === 'Hex' && <pre>{hexDump(data.subarray(0, shownMax))}</pre>}
         {format !== 'JSON' && (format === 'Hex' ? data : text).length > shownMax && (
-          <p className="muted">Only the beginning is shown. The download has all of it.</p>
+          <p className="muted">Truncated for display. Download it to see the full content.</p>
         )}
       </div>
     </div>

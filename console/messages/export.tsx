@@ -17,8 +17,8 @@ const recordsMax = 100_000
 const hitsMax = 10_000
 
 const formats: Options = [
-  ['jsonl', 'JSON Lines: exact'],
-  ['csv', 'CSV: for spreadsheets'],
+  ['jsonl', 'JSON Lines (lossless)'],
+  ['csv', 'CSV (for spreadsheets)'],
 ]
 
 export function Export({ selection, shown }: { selection: Selection; shown: readonly TopicRecord[] }): ReactNode {
@@ -49,18 +49,18 @@ export function Export({ selection, shown }: { selection: Selection; shown: read
       parts.push(new Blob(records.map(record => format.line(record))))
       size += parts.at(-1)!.size
       if (size > bytesMax)
-        throw new Error(`The export exceeds ${bytes(bytesMax)}. Choose a later start or one partition, or query the table.`)
+        throw new Error(`The export exceeds ${bytes(bytesMax)}. Choose a later start position or a single partition, or query the table.`)
       total += records.length
       setExported(total)
     }
     download(`${source.topic}.${extension}`, parts, format.type)
-    return `Exported ${plural(total, 'message')}${total === (search ? hitsMax : recordsMax) ? ', which is the limit' : leftOut}`
+    return `Exported ${plural(total, 'message')}${total === (search ? hitsMax : recordsMax) ? ' (export limit reached)' : leftOut}`
   }
 
-  const from = start === 'offset' || start === 'time' ? `this ${start}` : 'the oldest'
+  const from = start === 'offset' || start === 'time' ? `this ${start}` : 'the beginning'
   const scopes: Options = [
-    ['shown', `The ${count(shown.length)} in the list`],
-    ['all', search ? `All hits, up to ${count(hitsMax)}` : `All from ${from} on, up to ${count(recordsMax)}`],
+    ['shown', `Listed messages (${count(shown.length)})`],
+    ['all', search ? `All matches, up to ${count(hitsMax)}` : `All messages from ${from}, up to ${count(recordsMax)}`],
   ]
   return (
     <FormDialog title="Export messages" action="Download" onlyReads onSubmit={save}>
@@ -69,7 +69,7 @@ export function Export({ selection, shown }: { selection: Selection; shown: read
         label="Format"
         name="format"
         options={formats}
-        hint="In CSV, a text that looks like a formula gets a leading apostrophe."
+        hint="In CSV, values that look like formulas are prefixed with an apostrophe."
       />
       {exported > 0 && <p className="muted">{plural(exported, 'message')} read</p>}
     </FormDialog>

@@ -38,7 +38,7 @@ export function MessageDetail({ topic, listed }: { topic: TopicDetail; listed: T
             {record.headers.length > 0 && <Headers headers={record.headers} />}
             <div className="row">
               <a className="button" href={href(['topics', topic.name, 'messages'], { partition, offset })}>
-                <Link /> Link
+                <Link /> Permalink
               </a>
               {!topic.isInternal && (
                 <>

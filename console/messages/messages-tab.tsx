@@ -112,8 +112,8 @@ function NoMessages({ topic, isLive }: { topic: TopicDetail; isLive: boolean }):
   const takesProducers = !topic.isInternal && !derived.isPending && derived.data?.topics[0] === undefined
   return (
     <>
-      <Empty icon={Inbox} title={topic.records === 0 ? 'No messages yet' : 'No messages here'}>
-        {isLive ? 'New ones appear as they arrive.' : 'Choose another position or partition.'}
+      <Empty icon={Inbox} title={topic.records === 0 ? 'No messages yet' : 'No messages at this position'}>
+        {isLive ? 'New messages appear as they arrive.' : 'Choose another position or partition.'}
       </Empty>
       {topic.records === 0 && takesProducers && <Snippets label="Clients" snippets={producerSnippets(listeners, topic.name)} />}
     </>

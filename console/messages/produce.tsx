@@ -49,7 +49,7 @@ function usePart(side: Part['side'], schema: TopicSchema | null, original: Topic
   const [chosen, setEncoding] = useState<string>()
   const encoding = chosen ?? (schema?.type && !original ? 'schema' : draft.encoding)
   const plain = side === 'key' ? encodings.slice(0, 2) : encodings
-  const options: Options = schema?.type ? [['schema', 'JSON, to encode'], ...plain] : plain
+  const options: Options = schema?.type ? [['schema', 'JSON (use schema)'], ...plain] : plain
   return { side, schema, text: typed ?? (encoding === 'schema' ? decoded : null) ?? draft.text, encoding, options, setText, setEncoding }
 }
 
@@ -57,7 +57,7 @@ async function contentOf({ side, schema, text, encoding }: Part, message = ''): 
   if (schema === null || encoding !== 'schema') return encoded(text, encoding)
   const input = { ...schema.encoding, ...(message !== '' && { message }), texts: [text] }
   const { values, error } = await api.call('POST /schemas/:schema/encodings', input)
-  if (error !== null) throw new Error(`the ${side} does not fit ${schema.title}: ${error}`)
+  if (error !== null) throw new Error(`the ${side} does not match ${schema.title}: ${error}`)
   return values[0]!
 }
 
@@ -72,8 +72,8 @@ function SchemaNotice({ part, headers }: { part: Part; headers: TopicRecord['hea
     </button>
   )
   return (
-    <Notice tone="warning" title={`The ${side}s of this topic have ${schema.title}.`} action={action}>
-      Plain text stops consumers that expect the schema.
+    <Notice tone="warning" title={`This topic’s ${side}s use ${schema.title}.`} action={action}>
+      Plain text will break consumers that expect the schema.
     </Notice>
   )
 }
@@ -100,7 +100,7 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
       partition: values.number('partition'),
     }
     const [stored] = (await api.call('POST /topics/:topic/records', { topic: topic.name, records: [record] })).records
-    return `Produced offset ${stored!.offset} of partition ${stored!.partition}`
+    return `Produced to partition ${stored!.partition} at offset ${stored!.offset}`
   }
   const addHeader = (): void => setHeaders([...headers, { id: (headers.at(-1)?.id ?? 0) + 1, name: '', ...draftOf('') }])
   return (
@@ -115,23 +115,23 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
           value={key.text}
           onChange={event => key.setText(event.target.value)}
         />
-        <SelectField label="Partition" name="partition" options={partitionOptions(topic.partitions.length, 'By the key')} />
+        <SelectField label="Partition" name="partition" options={partitionOptions(topic.partitions.length, 'Automatic (by key)')} />
         <SelectField
-          label="Key is"
+          label="Key format"
           name="key-encoding"
           options={key.options}
           value={key.encoding}
           onChange={event => key.setEncoding(event.target.value)}
         />
         <SelectField
-          label="Value is"
+          label="Value format"
           name="value-encoding"
           options={value.options}
           value={value.encoding}
           onChange={event => value.setEncoding(event.target.value)}
         />
         {hasMessage && (
-          <TextField label="Protobuf message" name="message" placeholder={value.schema?.encoding.message ?? 'The first one'} />
+          <TextField label="Protobuf message type" name="message" placeholder={value.schema?.encoding.message ?? 'First in the schema'} />
         )}
       </div>
       <SchemaNotice part={value} headers={original?.headers ?? []} />
@@ -140,7 +140,7 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
         <div key={id} className="header-row">
           <input aria-label="Header name" name="header-name" placeholder="Name" defaultValue={name} />
           <input aria-label="Header value" name="header-value" placeholder="Value" defaultValue={text} />
-          <Select aria-label="Header is" name="header-encoding" options={encodings} defaultValue={encoding} />
+          <Select aria-label="Header format" name="header-encoding" options={encodings} defaultValue={encoding} />
           <button
             type="button"
             className="button icon"

@@ -68,9 +68,9 @@ export function SearchResults({ topic, selection, search }: SearchProps): ReactN
   return (
     <>
       <div className="strip">
-        <progress aria-label="Progress of the search" max={total || 1} value={isComplete ? total || 1 : scanned} />
+        <progress aria-label="Search progress" max={total || 1} value={isComplete ? total || 1 : scanned} />
         <span role="status" aria-busy={isRunning}>
-          <strong>{plural(records.length, 'hit')}</strong>{' '}
+          <strong>{plural(records.length, 'result')}</strong>{' '}
           <span className="muted">
             in {isComplete ? `all ${plural(total, 'record')}` : `${count(scanned)} of ${plural(total, 'record')}`}
           </span>
@@ -87,11 +87,13 @@ export function SearchResults({ topic, selection, search }: SearchProps): ReactN
         </span>
       </div>
       {error && <Failure error={error} />}
-      {undecoded > 0 && <Notice title={`Keys and values that did not decode, and were searched only as bytes: ${count(undecoded)}`} />}
+      {undecoded > 0 && (
+        <Notice title={`Keys and values that could not be decoded and were searched as raw bytes only: ${count(undecoded)}`} />
+      )}
       {records.length > 0 && <MessageTable topic={topic} records={records} marked={search.text} />}
       {records.length === 0 && isRunning && <Skeleton />}
       {records.length === 0 && !isRunning && !error && (
-        <Empty icon={SearchX} title={isComplete ? 'No message has this text' : 'No hits so far'} />
+        <Empty icon={SearchX} title={isComplete ? 'No matching messages' : 'No matches so far'} />
       )}
     </>
   )

@@ -6,6 +6,7 @@ export async function wholeRecord(topic: string, listed: TopicRecord, signal: Ab
   if (!listed.isTruncated) return listed
   const { partition, offset } = listed
   const [record] = (await api.call('GET /topics/:topic/records', { topic, partition, offset, limit: 1, decode: true }, signal)).records
-  if (record?.offset !== offset) throw new Error(`Offset ${offset} of partition ${partition} has been deleted. Reload the list.`)
+  if (record?.offset !== offset)
+    throw new Error(`The record at offset ${offset} of partition ${partition} has been deleted. Reload the list.`)
   return record
 }

@@ -19,8 +19,8 @@ export function BackgroundWorkCard(): ReactNode {
         {work => (
           <>
             {work.unanswered.length > 0 && (
-              <Notice tone="warning" title={`The work of ${work.unanswered.map(id => `broker ${id}`).join(', ')} is missing here.`}>
-                A broker that does not answer, or runs an earlier release, reports nothing. Check the list of brokers below.
+              <Notice tone="warning" title={`No status from ${work.unanswered.map(id => `broker ${id}`).join(', ')}.`}>
+                Brokers that are not responding or run an older release do not report their background work. Check the broker list below.
               </Notice>
             )}
             <div className="work">
@@ -56,12 +56,12 @@ const seconds = (amount: number): string => duration(Math.max(1, Math.round(amou
 
 const backupStates: Readonly<Record<BackupStatus['state'], { readonly mark: Mark | null; readonly advice: ReactNode }>> = {
   ok: { mark: ['good', 'On schedule'], advice: null },
-  pending: { mark: ['plain', 'Running'], advice: 'The first backup is being made.' },
+  pending: { mark: ['plain', 'Running'], advice: 'The first backup is in progress.' },
   overdue: {
     mark: ['danger', 'Overdue'],
     advice: (
       <>
-        A backup takes too long. Check that the target answers, or raise <code>backup.interval.ms</code>.
+        A backup is taking too long. Check that the backup target is reachable, or increase <code>backup.interval.ms</code>.
       </>
     ),
   },
@@ -69,7 +69,7 @@ const backupStates: Readonly<Record<BackupStatus['state'], { readonly mark: Mark
     mark: ['danger', 'Failing'],
     advice: (
       <>
-        Check that the brokers can write to <code>backup.target</code>. The backup is tried again by itself.
+        Check that the brokers can write to <code>backup.target</code>. The backup is retried automatically.
       </>
     ),
   },
@@ -85,7 +85,8 @@ const backupStates: Readonly<Record<BackupStatus['state'], { readonly mark: Mark
     mark: null,
     advice: (
       <>
-        The first coordinator has not reported it. If this lasts, run <code>bayou backup list</code> on the target.
+        The broker that runs backups (the first coordinator) has not reported their status. If this persists, run{' '}
+        <code>bayou backup list</code> on the target.
       </>
     ),
   },
@@ -96,7 +97,7 @@ function Backup({ backup: { state, startedAt, ageSeconds, intervalSeconds, targe
   // A failure may come before the coordinator has read which backups there are.
   const none = state === 'unknown' ? 'Unknown' : state === 'failing' ? 'None known' : 'None'
   const facts = [
-    startedAt !== null && `Begun ${dateTime(startedAt)}`,
+    startedAt !== null && `Started ${dateTime(startedAt)}`,
     intervalSeconds !== null && `Every ${seconds(intervalSeconds)}`,
     target,
   ].filter(Boolean)
@@ -110,8 +111,8 @@ function Backup({ backup: { state, startedAt, ageSeconds, intervalSeconds, targe
 }
 
 const erasureSteps = {
-  rows: 'Step 1 of 3, removing the rows',
-  history: 'Step 2 of 3, deleting earlier versions',
+  rows: 'Step 1 of 3, removing rows',
+  history: 'Step 2 of 3, deleting earlier table versions',
   lanes: 'Step 3 of 3, clearing the write-ahead logs',
 }
 /** Further erasures are folded away. */
@@ -125,9 +126,9 @@ function Erasures({ work: { erasures, hidden } }: { work: BackgroundWork }): Rea
   const heldUp = erasures.filter(({ waitsFor }) => waitsFor !== null)
   const ordered = [...heldUp, ...erasures.filter(({ waitsFor }) => waitsFor === null)]
   const isSlow = heldUp.length === 0 && erasures.some(({ stepSeconds }) => stepSeconds > STEP_USUAL_SECONDS)
-  const mark: Mark | null = heldUp.length > 0 ? ['danger', `${heldUp.length} held up`] : isSlow ? ['warning', 'Slow'] : null
+  const mark: Mark | null = heldUp.length > 0 ? ['danger', `${heldUp.length} blocked`] : isSlow ? ['warning', 'Slow'] : null
   return (
-    <Panel title="Erasures" value={total === 0 ? 'None under way' : `${count(total)} under way`} mark={mark}>
+    <Panel title="Erasures" value={total === 0 ? 'None in progress' : `${count(total)} in progress`} mark={mark}>
       {ordered.length > 0 && <ErasureList erasures={ordered.slice(0, ERASURES_SHOWN)} />}
       {ordered.length > ERASURES_SHOWN && (
         <details>
@@ -138,12 +139,12 @@ function Erasures({ work: { erasures, hidden } }: { work: BackgroundWork }): Rea
       {hidden.erasures > 0 && (
         <p className="muted">
           Not shown: {plural(hidden.erasures, 'erasure')}.{' '}
-          {mayReadRecords ? 'That needs DESCRIBE on the topic resource @erase:<topic>.' : hint}
+          {mayReadRecords ? 'Viewing them requires DESCRIBE on the topic resource @erase:<topic>.' : hint}
         </p>
       )}
       <p className="muted">
-        {heldUp.length > 0 && 'Remove the cause; the erasure then goes on by itself. '}
-        {isSlow && 'A large table takes long, and the last step waits for the erasures in derived topics. '}
+        {heldUp.length > 0 && 'Fix the cause, and the erasure resumes automatically. '}
+        {isSlow && 'Large tables take longer, and the last step waits for erasures in derived topics to finish. '}
         <code>{'bayou erase <topic> --list'}</code> shows progress and receipts.
       </p>
     </Panel>
@@ -157,7 +158,7 @@ function ErasureList({ erasures }: { erasures: readonly ErasureUnderWay[] }): Re
         <li key={id}>
           <strong>{topic ?? 'A purged topic'}</strong> <span className="mono muted">{id}</span>
           <p>
-            {erasureSteps[step]}, for {seconds(stepSeconds)}. {waitsFor !== null && `Held up: ${waitsFor}.`}
+            {erasureSteps[step]} ({seconds(stepSeconds)} so far). {waitsFor !== null && `Blocked: ${waitsFor}.`}
           </p>
         </li>
       ))}
@@ -169,17 +170,17 @@ function Waiting({ work: { maintenance, duties, hidden, unanswered } }: { work: 
   const { tables, lagSeconds, isLate, brokerId, topic } = maintenance
   const stuck = duties.length + hidden.duties
   const value = [tables > 0 && plural(tables, 'table'), stuck > 0 && plural(stuck, 'task')].filter(Boolean).join(', ')
-  const mark = isLate || stuck > 0 ? (['warning', isLate ? 'Behind' : 'Held up'] as const) : null
+  const mark = isLate || stuck > 0 ? (['warning', isLate ? 'Behind' : 'Blocked'] as const) : null
   return (
-    <Panel title="Work that waits" value={value || (unanswered.length > 0 ? 'None known' : 'None')} mark={mark}>
+    <Panel title="Pending maintenance" value={value || (unanswered.length > 0 ? 'None known' : 'None')} mark={mark}>
       {tables === 0 ? (
-        <p className="muted">No merge, deletion or checkpoint of a table is due{unanswered.length > 0 && ' on the other brokers'}.</p>
+        <p className="muted">No table merges, deletions or checkpoints are due{unanswered.length > 0 && ' on the other brokers'}.</p>
       ) : (
         <p>
-          The oldest step of maintenance has been due for {seconds(lagSeconds)}, on broker {brokerId}
+          The oldest maintenance task has been pending for {seconds(lagSeconds)} on broker {brokerId}
           {topic !== null && (
             <>
-              , for <a href={href(['topics', topic, 'table'])}>{topic}</a>
+              , for topic <a href={href(['topics', topic, 'table'])}>{topic}</a>
             </>
           )}
           .
@@ -187,7 +188,7 @@ function Waiting({ work: { maintenance, duties, hidden, unanswered } }: { work: 
       )}
       {isLate && (
         <p className="muted">
-          Check the latency of the store and the log of that broker, or raise <code>table.worker.threads</code>.
+          Check object store latency and that broker’s log, or increase <code>table.worker.threads</code>.
         </p>
       )}
       {duties.length > 0 && (
@@ -201,7 +202,7 @@ function Waiting({ work: { maintenance, duties, hidden, unanswered } }: { work: 
       )}
       {hidden.duties > 0 && (
         <p className="muted">
-          Not shown: {plural(hidden.duties, 'task')}. An administrator sees the reasons in <code>bayou doctor</code>.
+          Not shown: {plural(hidden.duties, 'task')}. An administrator can see the details with <code>bayou doctor</code>.
         </p>
       )}
     </Panel>

@@ -7,7 +7,7 @@ import { Bar, Card } from '../ui/layout.tsx'
 
 const causes: Readonly<Record<string, string>> = {
   lane: 'Write-ahead log',
-  tables: 'Commits to tables',
+  tables: 'Table commits',
   maintenance: 'Maintenance',
   reads: 'Reads',
   backups: 'Backups',
@@ -20,13 +20,13 @@ export function Bill({ bill, brokers }: Pick<Overview, 'bill' | 'brokers'>): Rea
   if (store === undefined) return null
   const parts = [...Object.entries(store.byCause), ['Storage', store.storage] as const].toSorted((a, b) => b[1] - a[1])
   const counted = brokers.filter(({ status }) => status !== null).length
-  const share = counted < brokers.length ? `, for only ${counted} of ${brokers.length} brokers` : ''
+  const share = counted < brokers.length ? ` (only ${counted} of ${brokers.length} brokers included)` : ''
   const names = bill.stores.map(({ name }) => name)
   return (
     <Card
-      title="Monthly bill"
-      note={`What a cloud store would charge at the rate of the last ${duration(bill.seconds * 1000)}${share}`}
-      actions={<Select aria-label="Prices of" options={names} value={store.name} onChange={event => choose(event.target.value)} />}
+      title="Estimated monthly cost"
+      note={`Cloud object store charges, projected from usage in the last ${duration(bill.seconds * 1000)}${share}`}
+      actions={<Select aria-label="Price list" options={names} value={store.name} onChange={event => choose(event.target.value)} />}
     >
       <div className="card-body bill">
         <p className="bill-total">{dollars(store.total)}</p>

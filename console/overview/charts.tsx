@@ -41,10 +41,10 @@ export function Charts({ overview }: { overview: Overview }): ReactNode {
         title="Records"
         times={times}
         format={perSecond}
-        lines={[line('Produced', 'producedRecords'), line('Into tables', 'flushedRecords')]}
+        lines={[line('Produced', 'producedRecords'), line('Flushed to tables', 'flushedRecords')]}
       />
       <Chart title="Produce latency" times={times} format={duration} lines={[line('p50', 'produceP50'), line('p99', 'produceP99')]} />
-      <Chart title="Store latency" times={times} format={duration} lines={[line('p50', 'storeP50'), line('p99', 'storeP99')]} />
+      <Chart title="Object store latency" times={times} format={duration} lines={[line('p50', 'storeP50'), line('p99', 'storeP99')]} />
     </div>
   )
 }

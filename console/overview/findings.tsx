@@ -16,7 +16,7 @@ export function Findings({ query }: { query: ReturnType<typeof useApi<'GET /doct
     </button>
   )
   return (
-    <Card title="Doctor" note="Store, addresses, security, tables and clients" actions={again}>
+    <Card title="Doctor" note="Checks the object store, addresses, security, tables and clients" actions={again}>
       <Loaded query={query}>
         {({ findings }) => {
           const ordered = Object.keys(icons).flatMap(severity => findings.filter(finding => finding.severity === severity))

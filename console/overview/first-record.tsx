@@ -51,7 +51,7 @@ export function FirstRecord(): ReactNode {
             </button>
           </>
         ) : (
-          <Notice title="This broker allows no changes over HTTP.">{hint}</Notice>
+          <Notice title="This broker does not allow changes over HTTP.">{hint}</Notice>
         )}
       </form>
       <Snippets label="Clients" snippets={producerSnippets(listeners, 'greetings')} />

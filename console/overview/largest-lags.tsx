@@ -30,8 +30,12 @@ export function LargestLags(): ReactNode {
   const rows = groups?.toSorted((a, b) => rank(b) - rank(a) || b.lag! - a.lag!).slice(0, SHOWN) ?? []
   const columns = groupColumns(lagScale(rows)).toSpliced(-1, 0, behind)
   return (
-    <Card title="Largest lags" note="Groups with members first" actions={<a href="#/groups?sort=-lag">All groups</a>}>
-      <Loaded query={query}>{() => <DataTable label="Largest lags" rows={rows} columns={columns} keyOf={({ id }) => id} />}</Loaded>
+    <Card
+      title="Highest consumer lag"
+      note="Lagging groups with active members are listed first"
+      actions={<a href="#/groups?sort=-lag">All groups</a>}
+    >
+      <Loaded query={query}>{() => <DataTable label="Highest consumer lag" rows={rows} columns={columns} keyOf={({ id }) => id} />}</Loaded>
     </Card>
   )
 }

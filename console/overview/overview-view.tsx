@@ -51,7 +51,7 @@ export function OverviewView(): ReactNode {
             ))}
             {gravest !== undefined && status === gravest.severity && (
               <Notice tone={healths[status][0]} title={`${gravest.subject}: ${sentence(gravest.message)}`}>
-                {gravest.advice} {others.length > 0 && `The doctor below has ${plural(others.length, 'more finding')}.`}
+                {gravest.advice} {others.length > 0 && `See Doctor below for ${plural(others.length, 'more finding')}.`}
               </Notice>
             )}
             {overview.topics === 0 ? <FirstRecord /> : <Figures overview={overview} />}
@@ -62,7 +62,7 @@ export function OverviewView(): ReactNode {
               <Findings query={doctor} />
               <Bill bill={overview.bill} brokers={overview.brokers} />
             </div>
-            <Card title="Brokers" note="Their topics and partitions include the internal ones.">
+            <Card title="Brokers" note="Topic and partition counts include internal topics.">
               <BrokerTable brokers={overview.brokers} />
             </Card>
           </>
@@ -91,10 +91,10 @@ function Figures({ overview }: { overview: Overview }): ReactNode {
           <GroupCount all={overview.groups} />
         </a>
       </Stat>
-      <Stat label="In tables" note="Parquet files on the store">
+      <Stat label="Table size" note="Parquet files in the object store">
         {bytes(sum(statuses, status => status.tableBytes))}
       </Stat>
-      <Stat label="Tables are behind by" note={waiting === 0 ? 'They have every record' : `${plural(waiting, 'record')} on the way`}>
+      <Stat label="Table lag" note={waiting === 0 ? 'All records are flushed' : `${plural(waiting, 'record')} not yet flushed`}>
         {duration(1000 * Math.max(0, ...statuses.map(status => status.flushLagSeconds)))}
       </Stat>
     </Stats>

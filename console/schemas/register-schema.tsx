@@ -32,7 +32,7 @@ function RegisterSchema({ subject, type }: Proposal): ReactNode {
   return (
     <FormDialog
       title="Register a schema"
-      description="It becomes the next version of its subject, if it is compatible."
+      description="The schema is registered as the subject’s next version if it passes the compatibility check."
       action="Register"
       onSubmit={register}
       isWide
@@ -42,7 +42,7 @@ function RegisterSchema({ subject, type }: Proposal): ReactNode {
         <SelectField label="Format" name="schemaType" options={Object.entries(typeNames)} defaultValue={type} />
       </div>
       <TextArea label="Schema" name="schema" required rows={12} />
-      <TextArea label="References" name="references" rows={2} placeholder="name subject version" hint="One on each line." />
+      <TextArea label="References" name="references" rows={2} placeholder="name subject version" hint="One per line." />
     </FormDialog>
   )
 }
@@ -50,7 +50,7 @@ function RegisterSchema({ subject, type }: Proposal): ReactNode {
 /** Uses Confluent's REST API, whose errors have another form than those of /api/v1. */
 async function register(values: Values): Promise<string> {
   const subject = values.text('subject')
-  if (/^\.\.?$/.test(subject)) throw new Error(`A URL cannot name the subject "${subject}".`)
+  if (/^\.\.?$/.test(subject)) throw new Error(`The subject name "${subject}" cannot be used in a URL. Choose another name.`)
   const saved = savedVersionIn(values.text('schema'))
   const references = referencesOf(values.text('references'))
   const schema = {
@@ -69,14 +69,15 @@ async function register(values: Values): Promise<string> {
   const answer = JSON.parse(text) as { id: number; error_code: number; message: string }
   if (!response.ok) throw new ApiError(response.status, String(answer.error_code), answer.message)
   navigate(['schemas', subject])
-  return `Registered with the id ${answer.id}`
+  return `Registered with schema id ${answer.id}`
 }
 
 function referencesOf(text: string): { name: string; subject: string; version: number }[] {
   const lines = text.split('\n').filter(line => line.trim() !== '')
   return lines.map(line => {
     const [, name, subject, version] = /^(\S+)\s+(.+?)\s+(\d+)$/.exec(line.trim()) ?? []
-    if (version === undefined) throw new Error(`"${line}" is no reference. Write its name, subject and version, with spaces between them.`)
+    if (version === undefined)
+      throw new Error(`"${line}" is not a valid reference. Enter a name, subject and version, separated by spaces.`)
     return { name: name!, subject: subject!, version: Number(version) }
   })
 }

@@ -54,5 +54,5 @@ export function VersionLinks({ title, note, rows }: { title: string; note: strin
 }
 
 export function References({ schema }: { schema: ShownSchema }): ReactNode {
-  return <VersionLinks title="References" note="The schemas whose types this one uses." rows={schema.references} />
+  return <VersionLinks title="References" note="Schemas that this schema references." rows={schema.references} />
 }

@@ -11,8 +11,8 @@ import { SchemaText } from './schema-lines.tsx'
 import { References, SchemaButtons, VersionLinks } from './schema-parts.tsx'
 
 const missing = (
-  <Empty icon={SearchX} title="There is no such schema" action={<a href="#/schemas">See all schemas</a>}>
-    It may have been deleted, or belong to another registry.
+  <Empty icon={SearchX} title="Schema not found" action={<a href="#/schemas">View all schemas</a>}>
+    It may have been deleted, or it may belong to another registry.
   </Empty>
 )
 
@@ -41,7 +41,7 @@ export function SchemaView({ id }: { id: string }): ReactNode {
                 <SchemaText text={schema.text} />
               </Card>
               <div className="columns">
-                <VersionLinks title="Subjects" note="The versions that have this schema." rows={uses} />
+                <VersionLinks title="Subjects" note="Subject versions that use this schema." rows={uses} />
                 <References schema={schema} />
               </div>
             </>

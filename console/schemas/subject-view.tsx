@@ -18,8 +18,8 @@ type Subject = Output<'GET /subjects/:subject'>
 const versionsPerStep = 200
 
 const missing = (
-  <Empty icon={SearchX} title="There is no such subject" action={<a href="#/schemas">See all schemas</a>}>
-    It may have been deleted. Letter case counts in its name.
+  <Empty icon={SearchX} title="Subject not found" action={<a href="#/schemas">View all schemas</a>}>
+    It may have been deleted. Subject names are case-sensitive.
   </Empty>
 )
 
@@ -44,13 +44,13 @@ function Summary({ subject: { type, version, versions, compatibility, topic } }:
   return (
     <Stats>
       <Stat label="Format">{typeNames[type]}</Stat>
-      <Stat label="Latest version" note={`${plural(versions.length, 'version')} in all`}>
+      <Stat label="Latest version" note={`${plural(versions.length, 'version')} in total`}>
         {version}
       </Stat>
       <Stat label="Compatibility" note={meaningOf(compatibility)}>
         <span className="level">{compatibility?.replace('_', ' ').toLowerCase() ?? '–'}</span>
       </Stat>
-      <Stat label="Topic" note={topic === null ? 'No topic has its name' : <a href={href(['topics', topic])}>See the messages</a>}>
+      <Stat label="Topic" note={topic === null ? 'No matching topic' : <a href={href(['topics', topic])}>View messages</a>}>
         <span className="name">{topic ?? '–'}</span>
       </Stat>
     </Stats>
@@ -132,10 +132,10 @@ function Versions({ subject: { name, versions, version: latest } }: { subject: S
       {schema && (
         <div className="columns">
           <References schema={schema} />
-          <VersionLinks title="Referenced by" note="The schemas that use the types of this one." rows={schema.referrers} />
+          <VersionLinks title="Referenced by" note="Schemas that reference this schema." rows={schema.referrers} />
           <VersionLinks
             title="Same schema"
-            note="Other subjects with the same id."
+            note="Other subjects with the same schema id."
             rows={schema.uses.filter(use => use.subject !== name)}
           />
         </div>
@@ -151,7 +151,7 @@ function Comparison(input: { subject: string; from: number; to: number }): React
         hunks.length > 0 ? (
           <Changes hunks={hunks} />
         ) : (
-          <Empty icon={Equal} title="These versions have the same text">
+          <Empty icon={Equal} title="These versions have identical schema text">
             Their metadata or rules may differ.
           </Empty>
         )

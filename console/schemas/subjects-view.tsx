@@ -18,7 +18,7 @@ export function SubjectsView(): ReactNode {
     <Page
       title="Schemas"
       badges={query.data?.isExternal && <Badge>External registry</Badge>}
-      lead="The subjects of the schema registry, each with its latest version."
+      lead="Schema registry subjects and their latest versions."
       actions={<RegisterButton />}
     >
       <Card>
@@ -29,10 +29,10 @@ export function SubjectsView(): ReactNode {
             ) : (
               <Empty icon={FileBraces} title="No schemas yet">
                 {isExternal ? (
-                  'The external registry has no subject that you may see.'
+                  'The external registry has no subjects that you are authorized to view.'
                 ) : (
                   <>
-                    Register one here, or give a serializer{' '}
+                    Register one here, or configure a serializer with{' '}
                     <code>schema.registry.url={new URL('.', location.href).href.replace(/\/$/, '')}</code>.
                   </>
                 )}
@@ -59,8 +59,8 @@ export function TopicSubjects({ topic }: { topic: string }): ReactNode {
           subjects.some(isOwn) ? (
             <SubjectTable subjects={subjects.filter(isOwn)} />
           ) : (
-            <Empty icon={FileBraces} title="This topic has no subject" action={<RegisterButton subject={`${topic}-value`} />}>
-              Serializers register their schemas as <code>{topic}-key</code> and <code>{topic}-value</code>.
+            <Empty icon={FileBraces} title="No schemas for this topic" action={<RegisterButton subject={`${topic}-value`} />}>
+              Serializers register their schemas under the subjects <code>{topic}-key</code> and <code>{topic}-value</code>.
             </Empty>
           )
         }

@@ -64,14 +64,14 @@ export function AclsView(): ReactNode {
     </DialogButton>
   )
   return (
-    <Page title="ACLs" lead="What users may do, by Kafka and in this console." actions={create}>
+    <Page title="ACLs" lead="Access control lists apply to Kafka clients and to this console." actions={create}>
       <Card>
         {hasAuthorizer ? (
           <AclList />
         ) : (
-          <Empty icon={ShieldOff} title="Every client may do everything">
+          <Empty icon={ShieldOff} title="ACLs are disabled: all clients have full access">
             To use ACLs, set <code>authorizer.class.name</code> to <code>org.apache.kafka.metadata.authorizer.StandardAuthorizer</code>, and
-            name the administrators in <code>super.users</code>.
+            list the administrators in <code>super.users</code>.
           </Empty>
         )}
       </Card>
@@ -86,7 +86,7 @@ function AclList(): ReactNode {
       {({ acls }) =>
         acls.length === 0 ? (
           <Empty icon={ShieldCheck} title="No ACLs yet">
-            Super users need none. A consumer needs READ on its topic and its group; a producer needs WRITE on its topic.
+            Super users do not need ACLs. A consumer needs READ on its topic and its group; a producer needs WRITE on its topic.
           </Empty>
         ) : (
           <>
@@ -125,20 +125,26 @@ function CreateAcls(): ReactNode {
     return `Created ${plural(acls.length, 'ACL')}`
   }
   return (
-    <FormDialog title="Create ACLs" description="One for each operation. A denial has precedence." action="Create" isWide onSubmit={create}>
+    <FormDialog
+      title="Create ACLs"
+      description="Creates one ACL per selected operation. DENY takes precedence over ALLOW."
+      action="Create"
+      isWide
+      onSubmit={create}
+    >
       <div className="fields">
         <TextField
           label="Principal"
           name="principal"
           placeholder="User:alice"
           pattern=".+:.+"
-          title="Such as User:alice or User:*"
+          title="For example, User:alice or User:*"
           required
         />
         <TextField label="Host" name="host" placeholder="Any address" />
         <SelectField label="Permission" name="permission" options={['ALLOW', 'DENY']} />
         <SelectField
-          label="Type of resource"
+          label="Resource type"
           options={Object.keys(operationsOf)}
           onChange={event => setResourceType(event.target.value as typeof resourceType)}
         />
@@ -146,11 +152,11 @@ function CreateAcls(): ReactNode {
           <>
             <TextField label="Name" name="resource" placeholder="* for all" required />
             <SelectField
-              label="Match"
+              label="Pattern type"
               name="pattern"
               options={[
-                ['LITERAL', 'Exactly this name'],
-                ['PREFIXED', 'Names that begin so'],
+                ['LITERAL', 'Literal (exact name)'],
+                ['PREFIXED', 'Prefixed (name prefix)'],
               ]}
             />
           </>

@@ -18,17 +18,17 @@ type Part = keyof QuotaEntity
 
 const partNames: Readonly<Record<Part, string>> = { user: 'User', clientId: 'Client id', ip: 'IP address' }
 const kinds: Options = [
-  ['user', 'A user'],
-  ['clientId', 'A client id'],
-  ['user clientId', 'A client id of a user'],
-  ['ip', 'An IP address'],
+  ['user', 'User'],
+  ['clientId', 'Client id'],
+  ['user clientId', 'User and client id'],
+  ['ip', 'IP address'],
 ]
 const limits: readonly { key: keyof Quota['limits']; title: string; unit: string; format: (value: number) => string }[] = [
   { key: 'producer_byte_rate', title: 'Produce', unit: 'bytes/s', format: value => `${bytes(value)}/s` },
   { key: 'consumer_byte_rate', title: 'Consume', unit: 'bytes/s', format: value => `${bytes(value)}/s` },
   { key: 'request_percentage', title: 'Request time', unit: '%', format: value => `${value} %` },
-  { key: 'controller_mutation_rate', title: 'Partition changes', unit: 'per second', format: value => `${compact(value)}/s` },
-  { key: 'connection_creation_rate', title: 'Connections', unit: 'per second', format: value => `${compact(value)}/s` },
+  { key: 'controller_mutation_rate', title: 'Partition mutations', unit: 'per second', format: value => `${compact(value)}/s` },
+  { key: 'connection_creation_rate', title: 'New connections', unit: 'per second', format: value => `${compact(value)}/s` },
 ]
 
 const partsOf = (entity: QuotaEntity): Part[] => (Object.keys(partNames) as Part[]).filter(part => entity[part] !== undefined)
@@ -49,10 +49,10 @@ const columns: readonly Column<Quota>[] = [
     kind: 'actions',
     cell: quota => (
       <>
-        <DialogButton label={`Edit the quota of ${nameOf(quota.entity)}`} icon={Pencil} kind="icon">
+        <DialogButton label={`Edit the quota for ${nameOf(quota.entity)}`} icon={Pencil} kind="icon">
           <SetQuota quota={quota} />
         </DialogButton>
-        <DialogButton label={`Delete the quota of ${nameOf(quota.entity)}`} icon={Trash2} kind="icon">
+        <DialogButton label={`Delete the quota for ${nameOf(quota.entity)}`} icon={Trash2} kind="icon">
           <DeleteQuota quota={quota} />
         </DialogButton>
       </>
@@ -72,7 +72,7 @@ export function QuotasView(): ReactNode {
     </Empty>
   )
   return (
-    <Page title="Quotas" lead="Clients that exceed theirs are slowed down." actions={create}>
+    <Page title="Quotas" lead="Clients that exceed their quota are throttled." actions={create}>
       <Card>
         <Loaded query={useApi('GET /quotas', {})}>
           {({ quotas }) => (
@@ -93,17 +93,17 @@ function SetQuota({ quota }: { quota?: Quota }): ReactNode {
     const changes = offered
       .filter(({ key }) => values.number(key) !== quota?.limits[key])
       .map(({ key }) => [key, values.number(key) ?? null])
-    if (changes.length === 0) throw new Error(quota ? 'No limit is changed.' : 'Enter at least one limit.')
+    if (changes.length === 0) throw new Error(quota ? 'No limits were changed.' : 'Enter at least one limit.')
     await api.call('PATCH /quotas', { entity, limits: Object.fromEntries(changes) as Quota['limits'] })
     return 'Saved the quota'
   }
   return (
-    <FormDialog title={quota ? `Quota of ${nameOf(quota.entity)}` : 'Set a quota'} action="Save" onSubmit={save}>
+    <FormDialog title={quota ? `Quota for ${nameOf(quota.entity)}` : 'Set a quota'} action="Save" onSubmit={save}>
       {!quota && (
         <>
-          <SelectField label="For" options={kinds} onChange={event => setParts(event.target.value.split(' ') as Part[])} />
+          <SelectField label="Applies to" options={kinds} onChange={event => setParts(event.target.value.split(' ') as Part[])} />
           {parts.map(part => (
-            <TextField key={part} label={partNames[part]} name={part} placeholder="Default: each one without a quota of its own" />
+            <TextField key={part} label={partNames[part]} name={part} placeholder="Leave empty to set the default quota" />
           ))}
         </>
       )}
@@ -111,7 +111,7 @@ function SetQuota({ quota }: { quota?: Quota }): ReactNode {
         {offered.map(({ key, title, unit }) => (
           <TextField
             key={key}
-            label={`${title}, ${unit}`}
+            label={`${title} (${unit})`}
             name={key}
             type="number"
             min={0}

@@ -19,10 +19,10 @@ const columns: readonly Column<Output<'GET /users'>['users'][number]>[] = [
     kind: 'actions',
     cell: ({ name }) => (
       <>
-        <a className="quiet" href={href(['acls'], { q: `User:${name}` })} aria-label={`ACLs of ${name}`}>
+        <a className="quiet" href={href(['acls'], { q: `User:${name}` })} aria-label={`ACLs for ${name}`}>
           ACLs
         </a>
-        <DialogButton label={`Change the password of ${name}`} icon={KeyRound} kind="icon">
+        <DialogButton label={`Change the password for ${name}`} icon={KeyRound} kind="icon">
           <SetUser name={name} />
         </DialogButton>
         <DialogButton label={`Delete ${name}`} icon={Trash2} kind="icon">
@@ -42,13 +42,13 @@ export function UsersView(): ReactNode {
     </DialogButton>
   )
   return (
-    <Page title="Users" lead="They sign in by SASL, and here if http.auth is basic." actions={create}>
+    <Page title="Users" lead="Users authenticate with SASL, and can sign in to this console if http.auth is basic." actions={create}>
       <Card>
         <Loaded query={query}>
           {({ users }) =>
             users.length === 0 ? (
-              <Empty icon={UserRound} title="No users in the store">
-                Users of the setting sasl.users are not listed here.
+              <Empty icon={UserRound} title="No users stored in the cluster">
+                Users defined in the sasl.users setting are not listed here.
               </Empty>
             ) : (
               <>
@@ -76,13 +76,13 @@ function SetUser({ name }: { name?: string }): ReactNode {
     const user = name ?? values.text('user')
     // The route would replace the password.
     if (name === undefined && (await api.call('GET /users', {})).users.some(other => other.name === user)) {
-      throw new Error('This user exists. Change its password in the list.')
+      throw new Error('This user already exists. You can change the password from the user list.')
     }
     await api.call('PUT /users/:user', { user, password: values.text('password') })
-    return name === undefined ? `Created ${user}` : `Changed the password of ${user}`
+    return name === undefined ? `Created ${user}` : `Changed the password for ${user}`
   }
   return (
-    <FormDialog title={name === undefined ? 'Create a user' : `Change the password of ${name}`} action="Save" onSubmit={save}>
+    <FormDialog title={name === undefined ? 'Create a user' : `Change the password for ${name}`} action="Save" onSubmit={save}>
       {name === undefined && <TextField label="Name" name="user" required />}
       <TextField label="Password" name="password" type="password" autoComplete="new-password" maxLength={1000} required />
     </FormDialog>
@@ -94,6 +94,6 @@ function DeleteUser({ name }: { name: string }): ReactNode {
     const { warnings = [] } = await api.call('DELETE /users/:user', { user: name })
     return [`Deleted ${name}`, ...warnings].join('. ')
   }
-  const description = `${name} can no longer sign in. Its ACLs and quotas stay.`
+  const description = `${name} will no longer be able to sign in. The user’s ACLs and quotas are not deleted.`
   return <FormDialog title="Delete user" description={description} action="Delete user" isDestructive onSubmit={remove} />
 }

@@ -100,7 +100,7 @@ function viewOf([section, name, tab]: readonly string[], params: URLSearchParams
       return (
         <Page title="Not found">
           <Card>
-            <Empty icon={Compass} title="The console has no such view" action={<a href="#/">Go to the overview</a>} />
+            <Empty icon={Compass} title="This page does not exist" action={<a href="#/">Go to the overview</a>} />
           </Card>
         </Page>
       )
@@ -128,9 +128,9 @@ class Boundary extends Component<{ children: ReactNode }, { error: Error | null 
   override render(): ReactNode {
     if (this.state.error === null) return this.props.children
     return (
-      <Page title="This view has failed">
+      <Page title="This page failed to load">
         <Notice tone="danger" title={this.state.error.message}>
-          Reload the page. If it fails again, please report it as a bug of Bayou.
+          Reload the page. If it fails again, please report it as a Bayou bug.
         </Notice>
       </Page>
     )

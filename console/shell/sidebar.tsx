@@ -44,7 +44,7 @@ export function Sidebar({ onSkip }: { onSkip: () => void }): ReactNode {
   return (
     <header className="sidebar">
       <button type="button" className="button skip" onClick={onSkip}>
-        Skip to the content
+        Skip to content
       </button>
       <a className="brand" href="#/">
         <img src="console/icon.svg" alt="" width={28} height={28} />
@@ -69,7 +69,7 @@ export function Sidebar({ onSkip }: { onSkip: () => void }): ReactNode {
           )}
           {!mayChange && (
             <strong title={hint ?? undefined}>
-              <Lock /> Read only
+              <Lock /> Read-only
             </strong>
           )}
           <span>Version {version}</span>

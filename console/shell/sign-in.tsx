@@ -50,7 +50,7 @@ function Form({ isAlone = false }: { isAlone?: boolean }): ReactNode {
   const headerOf = (values: Values): string =>
     isToken ? `Bearer ${values.text('token').trim()}` : `Basic ${base64Of(bytesOf(`${values.text('user')}:${values.text('password')}`))}`
   const { mutate, error, isPending } = useMutation({ mutationFn: (values: Values) => signIn(headerOf(values)) })
-  const refusal = isToken ? 'The token is wrong.' : 'The user name or the password is wrong.'
+  const refusal = isToken ? 'Invalid token.' : 'Invalid user name or password.'
   return (
     <form
       className="stack"
@@ -62,7 +62,7 @@ function Form({ isAlone = false }: { isAlone?: boolean }): ReactNode {
       {isToken ? (
         <TextField
           label="Token"
-          hint="The setting http.token, or a token for OAUTHBEARER."
+          hint="The value of the http.token setting, or an OAuth token as used for SASL/OAUTHBEARER."
           name="token"
           type="password"
           pattern="[ -~]+"
@@ -71,7 +71,7 @@ function Form({ isAlone = false }: { isAlone?: boolean }): ReactNode {
         />
       ) : (
         <>
-          <TextField label="User name" hint="The same as for SASL." name="user" autoComplete="username" required autoFocus={isAlone} />
+          <TextField label="User name" hint="Your SASL user name." name="user" autoComplete="username" required autoFocus={isAlone} />
           <TextField label="Password" name="password" type="password" autoComplete="current-password" required />
         </>
       )}

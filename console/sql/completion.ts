@@ -111,7 +111,7 @@ function topicsLike(typed: string, isCurrent: boolean, topics: readonly string[]
   const found = best(typed, topics, topic => topic)
   const plain = isCurrent ? [] : found.map(topic => ({ text: quoteName(topic), note: 'topic' }))
   const keyed = !isCurrent && typed !== '' && 'current'.startsWith(typed.toLowerCase()) ? topics.slice(0, suggestionsMax) : found
-  const current = keyed.map(topic => ({ text: `current.${quoteName(topic)}`, note: 'one row for each key' }))
+  const current = keyed.map(topic => ({ text: `current.${quoteName(topic)}`, note: 'latest row per key' }))
   return [...plain, ...current].slice(0, suggestionsMax)
 }
 

@@ -34,10 +34,10 @@ export function withoutSampleLimit(sql: string): string {
 export function examplesFor(topic: string, columns: readonly string[], hasCurrent: boolean): Record<string, string> {
   const table = quoteName(topic)
   if (columns.length > 0 && !hasRecords(columns))
-    return { 'Number of rows': `SELECT count(*) AS records\nFROM ${table}`, 'Summary of each column': `SUMMARIZE ${table}` }
+    return { 'Row count': `SELECT count(*) AS records\nFROM ${table}`, 'Column statistics': `SUMMARIZE ${table}` }
   return {
     'Newest records': `${selectionOf(columns)}\nFROM ${table}\nORDER BY timestamp DESC${sampleLimit}`,
-    'Records by minute': `SELECT date_trunc('minute', timestamp) AS minute, count(*) AS records\nFROM ${table}\nGROUP BY minute\nORDER BY minute DESC`,
-    ...(hasCurrent && { 'One row for each key': `SELECT *\nFROM current.${table}${sampleLimit}` }),
+    'Records per minute': `SELECT date_trunc('minute', timestamp) AS minute, count(*) AS records\nFROM ${table}\nGROUP BY minute\nORDER BY minute DESC`,
+    ...(hasCurrent && { 'Latest row per key': `SELECT *\nFROM current.${table}${sampleLimit}` }),
   }
 }

@@ -21,7 +21,7 @@ export function ResultChart({ result }: { result: SqlResult }): ReactNode {
   const [axes, setAxes] = useState(firstAxes(columns))
   if (axes === null) {
     return (
-      <Empty icon={ChartLine} title="A chart needs a column of numbers">
+      <Empty icon={ChartLine} title="A chart requires a numeric column">
         Add one, such as <code>count(*)</code> with <code>GROUP BY</code>.
       </Empty>
     )
@@ -42,7 +42,7 @@ export function ResultChart({ result }: { result: SqlResult }): ReactNode {
       <div className="toolbar">
         {choice('Show', 'y', numeric)}
         {choice('By', 'x', all)}
-        {!hasBars && choice('A line for each', 'split', [['-1', '–'], ...all])}
+        {!hasBars && choice('Split by', 'split', [['-1', '–'], ...all])}
       </div>
       {hasBars ? <Bars result={result} axes={axes} /> : <Lines result={result} axes={axes} />}
     </div>
@@ -68,7 +68,7 @@ function Bars({ result: { rows }, axes }: { result: SqlResult; axes: Axes }): Re
         ))}
       </ul>
       {rows.length > barsMax && (
-        <p className="strip muted">{`The first ${barsMax} of ${count(rows.length)} rows. ORDER BY chooses them.`}</p>
+        <p className="strip muted">{`Showing the first ${barsMax} of ${count(rows.length)} rows. Use ORDER BY to choose which ones.`}</p>
       )}
     </>
   )
@@ -107,13 +107,11 @@ function Lines({ result, axes }: { result: SqlResult; axes: Axes }): ReactNode {
   return (
     <>
       <div className="card-head">
-        <span className="muted">
-          {x === undefined ? 'No row has a value to show' : isTime ? `${utc(x).replace('.000', '')} UTC` : figure(x)}
-        </span>
+        <span className="muted">{x === undefined ? 'No values to plot' : isTime ? `${utc(x).replace('.000', '')} UTC` : figure(x)}</span>
         <Legend lines={lines} at={pointed} format={figure} />
       </div>
       <div ref={frame} className="plot" aria-hidden="true" />
-      {all > lines.length && <p className="strip muted">{`The first ${lines.length} of ${count(all)} lines.`}</p>}
+      {all > lines.length && <p className="strip muted">{`Showing the first ${lines.length} of ${count(all)} series.`}</p>}
     </>
   )
 }

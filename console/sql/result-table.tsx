@@ -51,7 +51,7 @@ function Value({ value }: { value: unknown }): ReactNode {
       {isOpen && (
         <div className="wrapped">
           {tree ? <JsonTree text={text} node={tree} /> : text.slice(0, shownLengthMax)}
-          {text.length > shownLengthMax && <p className="absent">An export has the rest.</p>}
+          {text.length > shownLengthMax && <p className="absent">Truncated. Export the result to get the full value.</p>}
         </div>
       )}
     </>

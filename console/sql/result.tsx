@@ -35,7 +35,7 @@ export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: b
   )
   const note = (
     <>
-      In {duration(elapsedMs)}
+      Took {duration(elapsedMs)}
       {tables.map(({ name, version, files, bytes: size }) => (
         <Fragment key={name}>
           {' · '}
@@ -47,14 +47,17 @@ export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: b
   return (
     <Card title={plural(rows.length, 'row')} note={note} actions={actions}>
       {truncated && (
-        <Notice tone="warning" title={`The result is cut after ${plural(rows.length, 'row')}, also in the chart and in exports.`}>
+        <Notice
+          tone="warning"
+          title={`The result was truncated to ${plural(rows.length, 'row')}. This also applies to the chart and exports.`}
+        >
           Raise the limit, select fewer columns, or aggregate.
         </Notice>
       )}
       {warnings.map(warning => (
         <Notice key={warning} tone="warning" title={sentence(warning)} />
       ))}
-      {rows.length === 0 && <Empty icon={SearchX} title="No row matches" />}
+      {rows.length === 0 && <Empty icon={SearchX} title="The query returned no rows" />}
       {rows.length > 0 && (isChart ? <ResultChart result={result} /> : <ResultTable result={result} />)}
     </Card>
   )

@@ -12,8 +12,8 @@ const starts: Options = [
   ['latest', 'Only new records'],
 ]
 const policies: Options = [
-  ['list', 'Is listed as failed'],
-  ['stop', 'Stops the topic'],
+  ['list', 'Skip and log it'],
+  ['stop', 'Stop the derived topic'],
 ]
 
 export function SaveAsTopic({ statement }: { statement: string }): ReactNode {
@@ -33,17 +33,18 @@ export function SaveAsTopic({ statement }: { statement: string }): ReactNode {
     navigate(['topics', name])
     return [`Created ${name}`, ...warnings].join('. ')
   }
-  const description = 'The topic gets the rows of this query, each once, and follows its sources. The query may filter, select and unnest.'
+  const description =
+    'Creates a derived topic: the query runs continuously on its source topics and writes each result row exactly once. The query can filter, select and unnest.'
   return (
     <FormDialog title="Save as topic" description={description} action="Create" onSubmit={save}>
       {sql !== statement && <p className="muted">The topic is saved without the query’s LIMIT, so it receives all matching rows.</p>}
       <TopicNameField label="Name" />
       <div className="fields">
-        <SelectField label="Records" name="from" options={starts} />
-        <SelectField label="A bad record" name="onError" options={policies} />
+        <SelectField label="Records to process" name="from" options={starts} />
+        <SelectField label="If a record fails" name="onError" options={policies} />
       </div>
-      <Checkbox label="Keep only the last row of each key" name="compact" />
-      <Checkbox label="Never delete the key of a record that is filtered out" name="skipFiltered" />
+      <Checkbox label="Compact: keep only the latest row per key" name="compact" />
+      <Checkbox label="Skip filtered-out records instead of deleting their keys" name="skipFiltered" />
     </FormDialog>
   )
 }

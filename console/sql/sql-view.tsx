@@ -41,11 +41,11 @@ export function SqlView(): ReactNode {
   const query = useApi('GET /topics', {}, { everyMs: 30_000 })
   const topics = useMemo(() => query.data?.topics.flatMap(({ name, isInternal }) => (isInternal ? [] : [name])) ?? [], [query.data])
   return (
-    <Page title="SQL" lead="Query topics by their names, up to the last committed record.">
+    <Page title="SQL" lead="Query topics by name. Results include all committed records.">
       {mayReadRecords ? (
         <Loaded query={query}>{() => <Opening topics={topics} />}</Loaded>
       ) : (
-        <Notice tone="warning" title="Queries read records, which this broker does not show here.">
+        <Notice tone="warning" title="SQL is unavailable because this broker does not allow reading records over HTTP.">
           {hint}
         </Notice>
       )}
@@ -131,7 +131,7 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
               </button>
             )}
             <span className="keys muted end">
-              <kbd>{navigator.userAgent.includes('Mac') ? '⌘' : 'Ctrl'} Enter</kbd> runs, <kbd>Ctrl Space</kbd> completes
+              <kbd>{navigator.userAgent.includes('Mac') ? '⌘' : 'Ctrl'} Enter</kbd> to run, <kbd>Ctrl Space</kbd> to complete
             </span>
           </div>
         </Card>
@@ -214,8 +214,8 @@ function Start({ topic, names, onChoose }: { topic: string | undefined; names: N
   if (topic === undefined) {
     return (
       <Card>
-        <Empty icon={Layers} title="There are no topics to query" action={<a href="#/">Send a first record</a>}>
-          Each topic that you may read is a table here.
+        <Empty icon={Layers} title="There are no topics to query" action={<a href="#/">Send your first record</a>}>
+          Every topic that you are authorized to read can be queried as a table.
         </Empty>
       </Card>
     )
@@ -229,7 +229,7 @@ function Start({ topic, names, onChoose }: { topic: string | undefined; names: N
   return (
     <Card>
       <Empty icon={SquareTerminal} title="Run the statement, or try an example" action={<div className="row examples">{examples}</div>}>
-        The dialect is DuckDB’s. These examples read <code>{topic}</code>.
+        Queries use DuckDB’s SQL dialect. These examples read <code>{topic}</code>.
       </Empty>
     </Card>
   )

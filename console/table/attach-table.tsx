@@ -27,23 +27,23 @@ async function attach(values: Values): Promise<string> {
 }
 
 export function AttachTable(): ReactNode {
-  const description = 'A Delta table that another program writes becomes a topic. Its rows are the records, and nothing is copied.'
+  const description = 'Exposes a Delta table written by another program as a topic. Each row becomes a record, and no data is copied.'
   return (
     <FormDialog title="Attach a table" description={description} action="Attach" onSubmit={attach}>
       <TextField
-        label="Address of the table"
-        hint="Beside the store of the broker, or in a place that the setting attach.allow names."
+        label="Table location"
+        hint="Must be next to the broker’s store, or in a location listed in the attach.allow setting."
         name="table"
         placeholder="s3://lake/clicks"
         required
       />
       <div className="fields">
-        <TopicNameField label="Topic" required={false} placeholder="The last part of the address" />
+        <TopicNameField label="Topic" required={false} placeholder="Last part of the location" />
         <TextField label="Partitions" name="partitions" type="number" min={1} placeholder="1" />
         <TextField label="Key column" name="key" placeholder="No key" />
         <TextField label="Value column" name="value" placeholder="All columns as JSON" />
-        <TextField label="Time column" name="timestamp" placeholder="When the row was written" />
-        <SelectField label="Records" name="from" options={starts} />
+        <TextField label="Timestamp column" name="timestamp" placeholder="When the row was written" />
+        <SelectField label="Rows to include" name="from" options={starts} />
       </div>
     </FormDialog>
   )

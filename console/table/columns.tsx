@@ -47,25 +47,25 @@ export function ColumnList({ label, rows }: { label: string; rows: Table['column
 }
 
 const reasons: Readonly<Record<Field['reason'], string>> = {
-  limit: 'The table has bayou.value.columns.max columns. Raise that config.',
-  map: 'It is a key of a map. Declare the map as a STRING column to have all of it.',
-  name: 'Its name is empty or longer than 255 characters.',
-  type: 'Its column has another type.',
-  number: 'Its column would round the number.',
-  repeated: 'An object has the field twice; the column has the first value.',
-  message: 'The message is no JSON object in UTF-8, or is nested too deeply.',
+  limit: 'The table has reached its column limit. Increase the topic config bayou.value.columns.max.',
+  map: 'The field is a map key. Declare the map as a STRING column to keep all of its entries.',
+  name: 'The field name is empty or longer than 255 characters.',
+  type: 'The value’s type does not match the column type.',
+  number: 'The number would lose precision in its column.',
+  repeated: 'The field appears twice in one object, and the column holds the first value.',
+  message: 'The message is not a UTF-8 JSON object, or is nested too deeply.',
 }
 
 const fieldColumns: readonly Column<Field>[] = [
   { title: 'Field', cell: ({ field }) => <Path name={field} /> },
-  { title: 'Why', cell: ({ reason }) => reasons[reason] },
+  { title: 'Reason', cell: ({ reason }) => reasons[reason] },
   { title: 'Values', kind: 'number', sortBy: ({ values }) => values, cell: ({ values }) => count(values) },
 ]
 
 export function FieldsWithoutColumn({ table }: { table: Table }): ReactNode {
   if (table.fieldsWithoutColumn.length === 0) return null
   return (
-    <Card title="Fields without a column" note="Nothing is lost: consumers get these messages whole.">
+    <Card title="Fields without a column" note="No data is lost: consumers still receive the complete messages.">
       <DataTable
         label="Fields without a column"
         rows={table.fieldsWithoutColumn}

@@ -47,7 +47,7 @@ export function History({ topic }: { topic: string }): ReactNode {
               rows={commits}
               columns={columns}
               keyOf={({ version }) => version}
-              empty={<Empty icon={FileX} title="The log has no older commits" />}
+              empty={<Empty icon={FileX} title="No older commits in the Delta log" />}
             />
             {(hasMore || steps.length > 0) && (
               <Pager

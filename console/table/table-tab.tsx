@@ -21,7 +21,7 @@ export function TableTab({ topic }: { topic: TopicDetail }): ReactNode {
       {table => (
         <>
           {table.freshness.trouble && (
-            <Notice tone="danger" title="Records do not reach the table.">
+            <Notice tone="danger" title="Records are not being flushed to the table.">
               {sentence(table.freshness.trouble)}
             </Notice>
           )}
@@ -30,16 +30,16 @@ export function TableTab({ topic }: { topic: TopicDetail }): ReactNode {
           {table.version === null ? (
             <Card>
               <Empty icon={Table2} title="The table does not exist yet">
-                It is created with the first records, at {table.location}.
+                It will be created at {table.location} when the first records arrive.
               </Empty>
             </Card>
           ) : (
             <>
               <Figures table={table} />
               <Readers table={table} />
-              <Flaws title="The columns lack values of the messages." flaws={table.columnFlaws} />
-              <Flaws title="About other programs that use the table." flaws={(table.notices ?? []).map(({ text }) => text)} />
-              <Flaws title="The current state differs from its source." flaws={table.currentFlaws} />
+              <Flaws title="Some message values are missing from the columns." flaws={table.columnFlaws} />
+              <Flaws title="Notice for other programs that use this table." flaws={(table.notices ?? []).map(({ text }) => text)} />
+              <Flaws title="The current-state table differs from its source." flaws={table.currentFlaws} />
               {table.current && <CurrentState table={table} current={table.current} />}
               <FieldsWithoutColumn table={table} />
               <div className="columns">
@@ -84,7 +84,9 @@ function Figures({ table }: { table: Table }): ReactNode {
       ) : (
         <Stat
           label="Freshness"
-          note={unflushedRecords === 0 ? `Commits within ${duration(flushIntervalMs)}` : `${plural(unflushedRecords, 'record')} on the way`}
+          note={
+            unflushedRecords === 0 ? `Commits within ${duration(flushIntervalMs)}` : `${plural(unflushedRecords, 'record')} not yet flushed`
+          }
         >
           {unflushedRecords === 0 ? 'Up to date' : `${duration(lagMs)} behind`}
         </Stat>
@@ -97,14 +99,14 @@ function CurrentState({ table, current }: { table: Table; current: NonNullable<T
   const { location, rows, committedAt } = current
   const summary = (
     <>
-      <Badge>{committedAt === null ? 'Not made yet' : `${count(rows)} rows, committed ${ago(committedAt)}`}</Badge>
+      <Badge>{committedAt === null ? 'Not created yet' : `${count(rows)} rows, committed ${ago(committedAt)}`}</Badge>
       <span className="mono muted name">{location}</span>
-      <CopyButton label="Copy the location of the current state" text={location} />
+      <CopyButton label="Copy the current-state table location" text={location} />
     </>
   )
   return (
-    <Card title="Current state" actions={summary}>
-      <Snippets label="Readers of the current state" snippets={readerSnippets({ ...table, location })} />
+    <Card title="Current-state table" actions={summary}>
+      <Snippets label="Current-state table readers" snippets={readerSnippets({ ...table, location })} />
     </Card>
   )
 }

@@ -15,16 +15,16 @@ export function FormatAdvice({ topic, hasRecords }: { topic: string; hasRecords:
   const preview = useApi('GET /topics/:topic/table/preview', { topic }, { enabled: mayReadRecords && hasRecords, freshMs: 10_000 }).data
   const change = useChange(async (configs: Record<string, string>) => {
     await api.call('PATCH /topics/:topic/configs', { topic, configs })
-    toast(`The fields of ${topic} become columns`)
+    toast(`Enabled typed columns for ${topic}`)
   })
   if (preview === undefined || Object.keys(preview.configs).length === 0) return null
   const { format, formats, records, columns, configs } = preview
   const settings = Object.entries(configs).map(([name, value]) => `${name}=${value}`)
   const note = (
     <>
-      With <span className="mono">{settings.join(', ')}</span> the table gets these columns, as found in the newest{' '}
-      {plural(records, 'record')}. Older records get them too, and consumers get the same bytes as before.
-      {(format === 'json' || format === 'schema') && ' Columns that it has now may get other names or types.'}
+      With <span className="mono">{settings.join(', ')}</span>, the table gets the columns below, inferred from the latest{' '}
+      {plural(records, 'record')}. Older records are backfilled, and consumers still receive the same bytes.
+      {(format === 'json' || format === 'schema') && ' Existing columns may change name or type.'}
     </>
   )
   const action = mayChange && (
@@ -33,9 +33,9 @@ export function FormatAdvice({ topic, hasRecords }: { topic: string; hasRecords:
     </button>
   )
   return (
-    <Card title={`The messages are ${formats.join(' and ')}`} note={note} actions={action}>
+    <Card title={`Detected message format: ${formats.join(' and ')}`} note={note} actions={action}>
       {change.error && <Failure error={change.error} />}
-      <ColumnList label="Columns with the format auto" rows={columns} />
+      <ColumnList label="Columns with the auto format" rows={columns} />
     </Card>
   )
 }
@@ -50,10 +50,14 @@ export function TypingProgress({ table: { typing, bytes: all } }: { table: Table
     </Bar>
   )
   return (
-    <Card title="Older rows are being typed" note={`Still to do: ${left}. Until then, SQL says what a result lacks.`} actions={progress}>
+    <Card
+      title="Backfilling typed columns for older rows"
+      note={`Remaining: ${left}. Until the backfill finishes, SQL queries warn about what is missing from their results.`}
+      actions={progress}
+    >
       {typing.problem !== null && (
-        <Notice tone="warning" title="The work does not go on.">
-          {sentence(`These rows wait, because ${typing.problem}`)}
+        <Notice tone="warning" title="The backfill is stalled.">
+          {sentence(`The remaining rows are waiting because ${typing.problem}`)}
         </Notice>
       )}
     </Card>

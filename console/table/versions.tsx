@@ -26,10 +26,10 @@ export function Versions({ topic }: { topic: TopicDetail }): ReactNode {
   }, [version, offset])
   const last = topic.partitions.length - 1
   return (
-    <Card title="Versions and offsets" note="Query a version, then consume from its end offsets. Some records can be in both.">
+    <Card title="Versions and offsets" note="Query a version, then consume from its end offsets. Some records may appear in both.">
       <div className="card-body lookups" ref={forms}>
         <form onSubmit={ask}>
-          <TextField key={version} label="Version" name="version" type="number" min={0} placeholder="Newest" defaultValue={version} />
+          <TextField key={version} label="Version" name="version" type="number" min={0} placeholder="Latest" defaultValue={version} />
           <button className="button">Find offsets</button>
         </form>
         <form onSubmit={ask}>
@@ -62,7 +62,7 @@ function VersionOf({ topic, partition, offset }: { topic: string; partition: num
         <>
           <p className="strip" role="status">
             <span>
-              Offset {offset} of partition {partition} came with <strong>version {version}</strong>.
+              Offset {offset} of partition {partition} was added in <strong>version {version}</strong>.
             </span>
           </p>
           <Offsets topic={topic} version={version} />
@@ -89,7 +89,7 @@ function Offsets({ topic, version }: { topic: string; version: number | undefine
             kind: 'actions',
             cell: row => (
               <a className="quiet" href={href(['topics', topic, 'messages'], row)}>
-                Read on
+                View messages
               </a>
             ),
           },

@@ -38,7 +38,7 @@ export function ConfigsTab({ topic }: { topic: string }): ReactNode {
         !config.isReadOnly && (
           <>
             {config.source === 'set' && (
-              <DialogButton label={`Restore the default of ${config.name}`} icon={Undo2} kind="icon">
+              <DialogButton label={`Restore the default for ${config.name}`} icon={Undo2} kind="icon">
                 <ChangeConfig topic={topic} config={config} restores />
               </DialogButton>
             )}
@@ -87,7 +87,7 @@ function ChangeConfig({ topic, config, restores }: { topic: string; config: Conf
       {!restores && <TextField label="Value" name="value" className="mono" defaultValue={config.value ?? ''} />}
       {mayDelete && (
         <Notice tone="warning" title="This change can delete records.">
-          What the new value does not keep is removed, also from the table.
+          Records that the new value no longer retains are deleted from both the topic and its table.
         </Notice>
       )}
     </FormDialog>

@@ -7,21 +7,21 @@ import type { Options, Values } from '../ui/fields.tsx'
 
 const day = 86_400_000
 const retentions: Options = [
-  ['', 'As the broker sets'],
+  ['', 'Broker default'],
   [String(day), '1 day'],
   [String(7 * day), '7 days'],
   [String(30 * day), '30 days'],
   ['-1', 'Forever'],
 ]
 const policies: Options = [
-  ['', 'As the broker sets'],
+  ['', 'Broker default'],
   ['delete', 'Delete old records'],
-  ['compact', 'Keep the newest of each key'],
+  ['compact', 'Compact (latest per key)'],
 ]
 const formats: Options = [
-  ['', 'As the broker sets'],
-  ['auto', 'Fields of messages as typed columns'],
-  ['bytes', 'Values as bytes'],
+  ['', 'Broker default'],
+  ['auto', 'Typed columns (auto)'],
+  ['bytes', 'Raw bytes'],
 ]
 
 export function TopicNameField(props: ComponentProps<typeof TextField>): ReactNode {
@@ -40,22 +40,27 @@ function configsOf(text: string): (readonly [string, string])[] {
   const lines = text.split('\n').filter(line => line.trim() !== '')
   return lines.map(line => {
     const at = line.indexOf('=')
-    if (at < 1) throw new Error(`"${line}" is no config. Write one name=value on each line.`)
+    if (at < 1) throw new Error(`"${line}" is not a valid config. Enter one name=value pair per line.`)
     return [line.slice(0, at).trim(), line.slice(at + 1).trim()]
   })
 }
 
 export function CreateTopic(): ReactNode {
   return (
-    <FormDialog title="Create a topic" description="Its records will also be the rows of a Delta table." action="Create" onSubmit={create}>
+    <FormDialog
+      title="Create a topic"
+      description="The topic’s records are also stored as rows in a Delta table."
+      action="Create"
+      onSubmit={create}
+    >
       <TopicNameField label="Name" />
       <div className="fields">
-        <TextField label="Partitions" name="partitions" type="number" min={1} placeholder="As the broker sets" />
-        <SelectField label="Table" name="bayou.value.format" options={formats} />
+        <TextField label="Partitions" name="partitions" type="number" min={1} placeholder="Broker default" />
+        <SelectField label="Table format" name="bayou.value.format" options={formats} />
         <SelectField label="Retention" name="retention.ms" options={retentions} />
-        <SelectField label="Cleanup" name="cleanup.policy" options={policies} />
+        <SelectField label="Cleanup policy" name="cleanup.policy" options={policies} />
       </div>
-      <TextArea label="Further configs" name="configs" rows={2} placeholder="name=value" />
+      <TextArea label="Additional configs" name="configs" rows={2} placeholder="name=value" />
     </FormDialog>
   )
 }

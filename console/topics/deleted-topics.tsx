@@ -48,7 +48,7 @@ function Undelete({ topic: { name, id } }: { topic: DeletedTopic }): ReactNode {
     const back = await api.call('POST /deleted-topics/:topic/undelete', { topic: name, id, as: values.text('name').trim() })
     return [`Undeleted ${back.name}`, ...back.warnings].join('. ')
   }
-  const description = 'The topic comes back with its records, its table, its configs and the offsets of groups.'
+  const description = 'Restores the topic with its records, table, configs and group offsets.'
   return (
     <FormDialog title="Undelete topic" description={description} action="Undelete" onSubmit={undelete}>
       <TextField label="Name" name="name" defaultValue={name} required />
@@ -61,6 +61,6 @@ function Purge({ topic: { name, id } }: { topic: DeletedTopic }): ReactNode {
     await api.call('DELETE /deleted-topics/:topic', { topic: name, id })
     return `Purged ${name}`
   }
-  const description = 'The deleted topic is removed from the store now. This cannot be undone.'
+  const description = 'Permanently removes the deleted topic from the object store now. This cannot be undone.'
   return <FormDialog title="Purge topic" description={description} action="Purge" confirmation={name} isDestructive onSubmit={purge} />
 }

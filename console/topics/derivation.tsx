@@ -8,7 +8,7 @@ import { href } from '../lib/router.ts'
 import { Notice } from '../ui/states.tsx'
 
 const titles = {
-  running: 'It is derived from other topics.',
+  running: 'This topic is derived from other topics.',
   paused: 'This derived topic is paused.',
   stopped: 'This derived topic has stopped.',
 }

@@ -13,9 +13,10 @@ export function AddPartitions({ topic }: { topic: TopicDetail }): ReactNode {
   const add = async (values: Values): Promise<string> => {
     const partitions = values.number('partitions')!
     await api.call('POST /topics/:topic/partitions', { topic: topic.name, partitions })
-    return `${topic.name} has ${plural(partitions, 'partition')}`
+    return `${topic.name} now has ${plural(partitions, 'partition')}`
   }
-  const description = 'Partitions cannot be removed again. New records of a key may go to another partition than its old ones.'
+  const description =
+    'Partitions cannot be removed later. New records may go to a different partition than existing records with the same key.'
   return (
     <FormDialog title="Add partitions" description={description} action="Add" onSubmit={add}>
       <TextField label="New number of partitions" name="partitions" type="number" min={least} defaultValue={least} required />
@@ -27,12 +28,12 @@ export function DeleteRecords({ topic }: { topic: TopicDetail }): ReactNode {
   const remove = async (values: Values): Promise<string> => {
     const before = values.number('before') ?? 'end'
     await api.call('DELETE /topics/:topic/records', { topic: topic.name, partition: values.number('partition'), before })
-    return `Deleted records of ${topic.name}`
+    return `Deleted records from ${topic.name}`
   }
   return (
     <FormDialog
       title="Delete records"
-      description="Consumers can no longer read them. They also leave the table, unless bayou.table.retention.ms keeps them. This cannot be undone."
+      description="Consumers will no longer be able to read these records. They are also removed from the table, unless bayou.table.retention.ms retains them. This cannot be undone."
       action="Delete records"
       confirmation={topic.name}
       isDestructive
@@ -54,8 +55,8 @@ export function DeleteTopic({ topic }: { topic: TopicDetail }): ReactNode {
     return `Deleted ${topic.name}`
   }
   const description = isAttached
-    ? 'The topic is deleted. The attached table stays as it is.'
-    : `The topic, its ${plural(topic.records, 'record')} and its table are deleted. The list of topics offers an undelete for topic.delete.delay.ms: by default 24 hours, and not with a store in memory.`
+    ? 'Deletes the topic. The attached table is not changed.'
+    : `Deletes the topic, its ${plural(topic.records, 'record')} and its table. You can undelete it from the topic list until topic.delete.delay.ms has passed (default: 24 hours, or no undelete with an in-memory store).`
   return (
     <FormDialog
       title="Delete topic"

@@ -28,8 +28,8 @@ const tabs: readonly { path: string; label: string; content: (topic: TopicDetail
 ]
 
 const missing = (
-  <Empty icon={SearchX} title="There is no such topic" action={<a href="#/topics">See all topics</a>}>
-    It may have been deleted. Letter case counts in its name.
+  <Empty icon={SearchX} title="Topic not found" action={<a href="#/topics">View all topics</a>}>
+    It may have been deleted. Topic names are case-sensitive.
   </Empty>
 )
 
@@ -54,7 +54,7 @@ export function TopicView({ name, tab }: { name: string; tab: string }): ReactNo
           <>
             {derived && <Derivation derived={derived} />}
             <TabLinks label="Topic" links={links} />
-            {tabs.find(({ path }) => path === tab)?.content(topic) ?? <Notice title="A topic has no such tab." />}
+            {tabs.find(({ path }) => path === tab)?.content(topic) ?? <Notice title="This tab does not exist." />}
           </>
         )}
       </Loaded>

@@ -30,7 +30,7 @@ export function TopicsView(): ReactNode {
     </>
   )
   return (
-    <Page title="Topics" lead="Each one is also a Delta table." actions={actions}>
+    <Page title="Topics" lead="Every topic is also a Delta table." actions={actions}>
       <Card>
         <Loaded query={query}>{({ topics }) => <TopicList topics={topics} />}</Loaded>
       </Card>
@@ -53,8 +53,8 @@ function TopicList({ topics }: { topics: readonly TopicSummary[] }): ReactNode {
   const columns = columnsWith(figures.data, new Map(derived.data?.topics.map(({ name, state }) => [name, state])))
   const paged = usePaged({ rows, columns, isInUrl: true })
   const none = (
-    <Empty icon={Layers} title="No topics yet" action={<a href="#/">Send a first record</a>}>
-      Create one here, or let a Kafka client produce to it.
+    <Empty icon={Layers} title="No topics yet" action={<a href="#/">Send your first record</a>}>
+      Create one here, or produce to a new topic from any Kafka client.
     </Empty>
   )
   return (
@@ -82,7 +82,7 @@ function TopicList({ topics }: { topics: readonly TopicSummary[] }): ReactNode {
 }
 
 const kindNames: Readonly<Record<Figures['kind'], string>> = {
-  plain: 'Plain',
+  plain: 'Regular',
   derived: 'Derived',
   mirror: 'Mirror',
   attached: 'Attached',
@@ -91,7 +91,7 @@ const kindNames: Readonly<Record<Figures['kind'], string>> = {
 
 function retentionText(retention: Figures['retention'] | undefined): string {
   if (!retention) return '–'
-  const limits = [retention.ms !== null && duration(retention.ms), retention.bytes !== null && `${bytes(retention.bytes)} a partition`]
+  const limits = [retention.ms !== null && duration(retention.ms), retention.bytes !== null && `${bytes(retention.bytes)} per partition`]
   return [retention.isCompacted && 'Compacted', ...limits].filter(Boolean).join(', ') || 'Forever'
 }
 
@@ -147,7 +147,7 @@ function columnsWith(
       kind: 'actions',
       cell: ({ name, isInternal }) =>
         !isInternal && (
-          <a className="quiet" href={href(['topics', name, 'table'])} aria-label={`Table of ${name}`}>
+          <a className="quiet" href={href(['topics', name, 'table'])} aria-label={`Table for ${name}`}>
             <Table2 /> Table
           </a>
         ),

@@ -111,8 +111,8 @@ function classOf<Row>({ kind, isPinned }: Column<Row>): string | undefined {
 
 export function NoMatch(): ReactNode {
   return (
-    <Empty icon={SearchX} title="Nothing matches">
-      Try fewer or other words.
+    <Empty icon={SearchX} title="No matches">
+      Try fewer or different search terms.
     </Empty>
   )
 }

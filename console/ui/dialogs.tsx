@@ -66,7 +66,7 @@ export function FormDialog(props: FormDialogProps): ReactNode {
                 {description && <Dialog.Description className="muted">{description}</Dialog.Description>}
               </div>
               {isRefused && (
-                <Notice tone="warning" title="This broker allows no changes over HTTP.">
+                <Notice tone="warning" title="This broker does not allow changes over HTTP.">
                   {hint}
                 </Notice>
               )}

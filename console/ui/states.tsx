@@ -36,13 +36,14 @@ export function Notice({ tone = 'plain', title, details, action, children }: Not
 export function Failure({ error, retry }: { error: Error; retry?: () => unknown }): ReactNode {
   // That is how `fetch` fails.
   const isUnreachable = error instanceof TypeError
-  const hint = error instanceof ApiError ? error.hint : isUnreachable && 'Check that it is running, and that this address leads to it.'
+  const hint =
+    error instanceof ApiError ? error.hint : isUnreachable && 'Check that it is running, and that it is reachable at this address.'
   const action = retry && isPassing(error) && (
     <button type="button" className="button" onClick={() => void retry()}>
       Try again
     </button>
   )
-  const title = isUnreachable ? 'The broker does not answer.' : sentence(error.message)
+  const title = isUnreachable ? 'The broker is not responding.' : sentence(error.message)
   return (
     <Notice tone={hasStatus(error, 403) ? 'warning' : 'danger'} title={title} action={action}>
       {hint}

@@ -26,7 +26,7 @@ describe('access to the console', needsBrowser, () => {
     await field(page, 'User name').fill('alice')
     await field(page, 'Password').fill('wrong')
     await page.keyboard.press('Enter')
-    await sees(page, 'The user name or the password is wrong.')
+    await sees(page, 'Invalid user name or password.')
     await assertAccessible(page)
     await field(page, 'Password').fill('sécret')
     await page.keyboard.press('Enter')
@@ -52,7 +52,7 @@ describe('access to the console', needsBrowser, () => {
     await api.call('POST /topics/:topic/records', { topic: 'events', records: [{ value: 'just now' }] })
     await sees(rowsOf(page, 'Messages'), 'just now')
     await broker.kill()
-    await sees(page.getByRole('alert'), 'The broker does not answer.')
+    await sees(page.getByRole('alert'), 'The broker is not responding.')
   })
 
   test('it works below the path of a proxy, and says what to set where the API refuses', async t => {
