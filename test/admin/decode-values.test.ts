@@ -42,13 +42,13 @@ test('the types of Avro', () => {
   for (const [type, parts, json] of cases) assert.equal(ofAvro(type, ...parts), json)
 })
 
-test('bytes that do not fit, counts that lie and endless types are refused', () => {
-  for (const parts of [[], [1, 1], [2n ** 40n]]) assert.match(ofAvro('int', ...parts), /do not fit/)
-  assert.match(ofAvro('string', 1000, hex('61')), /do not fit/)
+test('bytes that do not match, counts that lie and endless types are refused', () => {
+  for (const parts of [[], [1, 1], [2n ** 40n]]) assert.match(ofAvro('int', ...parts), /do not match/)
+  assert.match(ofAvro('string', 1000, hex('61')), /do not match/)
   assert.match(ofAvro({ type: 'array', items: 'null' }, 2 ** 30, 0), /too many items/)
-  assert.match(ofAvro(named('Loop', { name: 'a', type: 'Loop' })), /too many items or levels/)
+  assert.match(ofAvro(named('Loop', { name: 'a', type: 'Loop' })), /too many items or is nested too deeply/)
   const wide = { type: 'array', items: named('Wide', { name: 'a'.repeat(10_000), type: 'null' }) }
-  assert.match(ofAvro(wide, 4000, 0), /more than 16 MiB/)
+  assert.match(ofAvro(wide, 4000, 0), /would exceed 16 MiB/)
   assert.match(ofAvro('Unknown'), /not defined/)
 })
 
@@ -84,7 +84,7 @@ test('JSON becomes one line with its own digits', () => {
   const source = sourceOf('JSON', {})
   assert.equal(shown(source, Buffer.from('\uFEFF{\r\n  "a": 1.10, "b": 9007199254740993\n}')), '{"a": 1.10, "b": 9007199254740993}')
   assert.equal(shown(source, Buffer.from('[NaN, "NaN", -Infinity]')), '["NaN", "NaN", "-Infinity"]')
-  assert.match(shown(source, Buffer.from('1}, "x": {2')), /not JSON/)
+  assert.match(shown(source, Buffer.from('1}, "x": {2')), /not valid JSON/)
 })
 
 test('any bytes become JSON or a reason', () => {
@@ -92,7 +92,7 @@ test('any bytes become JSON or a reason', () => {
   let decoded = 0
   const holds = (bytes: Uint8Array) => {
     for (const text of [shown(tree, bytes), shown(shop, bytes)]) {
-      if (text.startsWith('! ')) assert.match(text, /do not fit|too many items/)
+      if (text.startsWith('! ')) assert.match(text, /do not match|too many items/)
       else decoded += Number(JSON.parse(text) !== null)
     }
   }

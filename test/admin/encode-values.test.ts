@@ -70,8 +70,8 @@ test('what Avro would lose is refused, with the name of the field', () => {
     [lines, '[{"n":1},{"n":1.5}]', /1\.n must be int/],
     [lines, '[{"n":2147483648}]', /0\.n must be int/],
     [lines, '[{}]', /0\.n is missing/],
-    [lines, '[{"n":1,"m":1}]', /0\.m is no field/],
-    [lines, '[', /not JSON/],
+    [lines, '[{"n":1,"m":1}]', /0\.m is not a field/],
+    [lines, '[', /not valid JSON/],
     [['null', 'string'], 'NaN', /must be null or string/],
     [money, '1.005', /decimal\(5,2\)/],
     [money, '1000', /decimal\(5,2\)/],
@@ -99,7 +99,7 @@ test('Protobuf gets its message indexes, and keeps long numbers', () => {
   assert.equal(shown(source, encoded(source, '{"price":2}', 'Order.Line')), '{"price":2}')
   assert.throws(() => encoded(source, '{"other":1}'), /"other" is unknown/)
   assert.throws(() => encoded(source, '{}', 'None'), /no message None/)
-  assert.throws(() => encoded(source, '{}', 'google.protobuf.Struct'), /only imports/)
+  assert.throws(() => encoded(source, '{}', 'google.protobuf.Struct'), /is imported by the schema/)
 })
 
 test('JSON is checked against its schema, and keeps its text', () => {

@@ -21,7 +21,7 @@ const mistakes: readonly (readonly [path: string, request: RequestInit, status: 
   ['/api/v1/topics/halves/records', post({ records: [{ value: '😀'.slice(0, 1) }] }), 400, 'INVALID_INPUT', /openapi\.json/],
   ['/api/v1/topics/none', {}, 404, 'UNKNOWN_TOPIC_OR_PARTITION', /GET \/api\/v1\/topics/],
   ['/api/v1/groups/none', {}, 404, 'GROUP_ID_NOT_FOUND', /GET \/api\/v1\/groups/],
-  ['/api/v1/groups/new/reset', post({ to: 'earliest' }), 404, 'GROUP_ID_NOT_FOUND', /Name a topic/],
+  ['/api/v1/groups/new/reset', post({ to: 'earliest' }), 404, 'GROUP_ID_NOT_FOUND', /Specify a topic/],
 ]
 
 for (const [path, request, status, code, hint] of mistakes) {

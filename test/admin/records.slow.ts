@@ -63,7 +63,7 @@ test('keys go to the partitions that kafkajs chooses', async () => {
     records.map(({ partition }) => partition),
     keys.map(key => choose({ topic, partitionMetadata, message: { key, value: '' } })),
   )
-  await refused(produce(api, topic, ['x'], 7), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /no partition 7/)
+  await refused(produce(api, topic, ['x'], 7), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /partition 7 does not exist/)
 })
 
 test('records are split into batches that the topic takes, and a refusal says how many were written', async () => {
@@ -150,7 +150,7 @@ test('a reading to the end says what an open transaction holds back, and is sile
   await open.send({ topic, messages: [{ value: 'open' }] })
   await produce(api, topic, ['behind', 'behind'])
   const consume = (more = '') => bayou({ BAYOU_BROKER: broker.address }, `consume ${topic} --until-end${more}`)
-  const warning = /An open transaction holds back .* from offset 1 of partition 0\. Offsets left out: 3\./
+  const warning = /An open transaction is blocking .* starting at offset 1 of partition 0\. Offsets omitted: 3\./
   const { code, out, error } = await consume()
   assert.deepEqual([code, out], [0, 'before\n'])
   assert.match(error, warning)

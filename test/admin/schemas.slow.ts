@@ -80,8 +80,8 @@ for (const [title, broker] of Object.entries({ 'the built-in registry': own, 'an
           `{"n":${big}}`,
           '[1.0]',
           undefined,
-          'the registry has no such schema',
-          'the bytes do not fit the schema',
+          'the schema was not found in the registry',
+          'the bytes do not match the schema',
         ],
       )
       assert.deepEqual(records[0]!.decodedKey, { schema: String(money.id), type: 'AVRO', subject: null, json: '{"id":1}', error: null })
@@ -167,7 +167,7 @@ test('keys that only look like ids cause few lookups, and the values are still d
     Array.from({ length: 240 }, (_, n) => ({ key: base64(withId(10_000 + n)), value })),
   )
   const { records } = await api.call('GET /topics/:topic/records', { topic, decode: true, limit: 240 })
-  assert.equal(records.filter(({ decodedKey }) => decodedKey!.error!.includes('no such schema')).length, 100)
+  assert.equal(records.filter(({ decodedKey }) => decodedKey!.error!.includes('not found in the registry')).length, 100)
   assert.ok(records.every(({ decodedValue }) => decodedValue!.json === '{"id":1}'))
 })
 
@@ -176,7 +176,7 @@ test('records stay readable while an external registry fails', async () => {
   await refused(api.call('GET /subjects', {}), 502, 'REGISTRY_FAILED', /status 404/)
   const topic = await filled(api, [{ value: base64(withId(1, avro(1))) }, { value: 'a' }], { 'bayou.value.subject': 'money' })
   const { records } = await api.call('GET /topics/:topic/records', { topic, decode: true })
-  assert.match(records.map(({ decodedValue }) => decodedValue!.error).join('\n'), /status 404.*\n.*does not answer/)
+  assert.match(records.map(({ decodedValue }) => decodedValue!.error).join('\n'), /status 404.*\n.*is not responding/)
 })
 
 test("the ACLs of a subject's topic hold for an external registry too", async () => {
@@ -206,6 +206,6 @@ test("the ACLs of a subject's topic hold for an external registry too", async ()
 
 test('if all Kafka listeners authenticate and the HTTP port does not, schemas are not shown', async () => {
   const api = apiAt(urlOf(await start({ '--listeners': 'SASL_PLAINTEXT://127.0.0.1:0', '--sasl-users': 'admin:admin-secret' })))
-  await refused(api.call('GET /subjects', {}), 403, 'SCHEMAS_NOT_ALLOWED', /need authentication/)
+  await refused(api.call('GET /subjects', {}), 403, 'SCHEMAS_NOT_ALLOWED', /require authentication/)
   await refused(api.call('GET /schemas/:schema/source', { schema: '1' }), 403, 'SCHEMAS_NOT_ALLOWED')
 })

@@ -10,7 +10,7 @@ const api = apiAt(urlOf(broker))
 test('a topic is created, described, widened, cut and deleted', async () => {
   const topic = 'orders'
   await api.call('POST /topics', { name: topic, validateOnly: true })
-  await refused(api.call('GET /topics/:topic', { topic }), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /orders: it does not exist/)
+  await refused(api.call('GET /topics/:topic', { topic }), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /orders: does not exist/)
   assert.deepEqual(await api.call('POST /topics', { name: topic, partitions: 2 }), { name: topic, partitions: 2 })
   await refused(api.call('POST /topics', { name: topic }), 409, 'TOPIC_ALREADY_EXISTS')
   await api.call('POST /topics/:topic/partitions', { topic, partitions: 3 })

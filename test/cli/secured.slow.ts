@@ -39,7 +39,7 @@ test('every way to connect has its principal', async () => {
 })
 
 test('attach and offsets log in as well', async () => {
-  await fails(bayou(alice(), 'attach s3://lake/clicks'), 1, /An administrator can allow it/)
+  await fails(bayou(alice(), 'attach s3://lake/clicks'), 1, /An administrator can grant this permission/)
   for (const variables of [root(), overHttp(root())]) await fails(bayou(variables, 'attach s3://lake/clicks'), 1, /attach\.allow/)
   await fails(bayou(overHttp(root()), 'offsets none'), 1, /no such topic/)
   const url = broker.http.replace('http://', 'https://root:root%2Dsecret@')

@@ -79,7 +79,7 @@ test('a topic comes back with its records, configs and offsets, also beside a ne
   assert.deepEqual(a.services.topics.byName('saved')!.configs, { 'retention.ms': '-1' })
   await produceOk(atSuccessor, saved, batchOf(['5']))
   assert.equal(await endOffset(atSuccessor, saved), 5)
-  await fails(bayou(env, 'topics undelete orders'), 1, /no deleted topic of this name/)
+  await fails(bayou(env, 'topics undelete orders'), 1, /no deleted topic with this name/)
 })
 
 test('transactions that are open at the deletion end in the kept topic, which a drain moves', async t => {

@@ -65,7 +65,7 @@ test('a deleted topic gets its last changes upserted, and its undelete tells of 
   await client.produce('stock', 0, [record('a', { n: 2 }), record('b', null)])
   await http('/api/v1/topics/stock', 'DELETE')
   await patiently('the upsert', async () => [...(await load('current/stock')).allFiles()][0]!.records === 1)
-  assert.match((await http('/api/v1/deleted-topics/stock/undelete', 'POST', {})).warnings.join(), /Retention went on/)
+  assert.match((await http('/api/v1/deleted-topics/stock/undelete', 'POST', {})).warnings.join(), /Retention still applied/)
   const { rows, tables } = await http('/api/v1/sql', 'POST', { sql: 'SELECT n FROM current.stock' })
   assert.deepEqual([rows, tables[0].files, tables[0].bytes > 0], [[[2]], 1, true])
 })

@@ -80,17 +80,17 @@ test('one problem keeps the whole file from being applied', async () => {
     }
     const problems = [
       /line 3: orders has 2 partitions.*allowDataLoss/,
-      /line 8: It is incompatible/,
+      /line 8: The schema is incompatible/,
       /line 10: Invalid schema/,
       /line 15: .*nope/,
     ]
-    await prints(apply(file), 1, ...problems, /Its owner is ann/, /^0 applied, 1 to apply, 6 refused/m)
-    await prints(apply({ derived: [{ name: 'orders', sql: 'FROM masked' }] }), 1, /is an ordinary topic/)
+    await prints(apply(file), 1, ...problems, /The declared owner is ann/, /^0 applied, 1 to apply, 6 refused/m)
+    await prints(apply({ derived: [{ name: 'orders', sql: 'FROM masked' }] }), 1, /already exists as a regular topic/)
   })
 })
 
 test('the caller needs the right for each change, and learns nothing without one', async () => {
-  await fails(apply(shop, '', 'ann'), 1, /needs DESCRIBE on the cluster/)
+  await fails(apply(shop, '', 'ann'), 1, /requires DESCRIBE permission on the cluster/)
   await prints(apply({ acls: ['CLUSTER:LITERAL:kafka-cluster ALLOW DESCRIBE * User:ann'] }), 0)
   await writesNothing(() => prints(apply(shop, '', 'ann'), 1, /^0 applied, 4 refused, 1 unchanged/m))
   const rights = ['TOPIC:LITERAL:*', 'CLUSTER:LITERAL:kafka-cluster'].flatMap(on => [
@@ -109,7 +109,7 @@ test('the caller needs the right for each change, and learns nothing without one
     acls: ['TOPIC:LITERAL:orders ALLOW READ * User:ann'],
   }
   await writesNothing(async () => {
-    const needed = Array.from((await apply(file, '', 'ann')).out.matchAll(/needs ([A-Z_]+)/g), ([, operation]) => operation)
+    const needed = Array.from((await apply(file, '', 'ann')).out.matchAll(/requires ([A-Z_]+)/g), ([, operation]) => operation)
     assert.equal(needed.join(' '), 'CREATE ALTER ALTER WRITE ALTER_CONFIGS READ ALTER_CONFIGS ALTER')
   })
   await prints(apply({ topics: [{ name: 'ann-own' }] }, '', 'ann'), 0)
@@ -134,7 +134,9 @@ test('changes that depend on each other are applied, and the former file undoes 
 
 test('the output says what stays of an earlier file, and its advice changes that', async () => {
   const { schemas: reverted } = shop
-  const [, method, path] = /^note: line 2: .*version 2 stays the latest.* (DELETE) (\S+)$/m.exec((await apply({ schemas: reverted })).out)!
+  const [, method, path] = /^note: line 2: .*version 2 remains the latest.* (DELETE) (\S+)$/m.exec(
+    (await apply({ schemas: reverted })).out,
+  )!
   const ask = (to: string) => fetch(`${urlOf(broker)}${to}`, { method: method!, headers: login('root', 'secret') })
   // It refers to that version.
   await ask('/subjects/lists')

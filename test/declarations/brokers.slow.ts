@@ -117,7 +117,7 @@ test('bad files change nothing and stop no restart, and a conflict holds up only
   assert.equal(services.acls.all().size, 1)
 
   write(0, { topics: [{ name: 'fresh' }], schemas: [{ subject: 'broken', schema: '{' }] })
-  await reports(broker, /^declared-schema failing line 4, which holds up the whole file: Invalid schema/)
+  await reports(broker, /^declared-schema failing line 4, which blocks the whole file: Invalid schema/)
   assert.equal(services.topics.byName('fresh'), null)
 
   write(0, { topics: [{ name: 'orders', partitions: 1 }, { name: 'fresh' }], quotas })
@@ -224,7 +224,7 @@ test('the use of a declared name creates nothing but the declared topic, and eac
   assert.partialDeepStrictEqual(topics.byName('a.b'), { partitions: 2, configs: { 'retention.ms': '-1' } })
 
   write(1, file)
-  await follow(/paid is an ordinary topic.* "bayou (.*)"/)
+  await follow(/paid already exists as a regular topic.* "bayou (.*)"/)
   assert.deepEqual([await use(broker, 'paid'), topics.byName('paid')], [KafkaError.LEADER_NOT_AVAILABLE, null])
   await send(apiAt(urlOf(broker)), 'a.b', [{ id: 1 }])
   await eventually('the derived topic', () => topics.byName('paid')?.derivation)
@@ -323,7 +323,7 @@ test('each change by a file has a line in the audit log, and what stays or is ta
   await eventually('the second version', () => lines.filter(({ kind }) => kind === 'schema').length === 2)
   assert.equal(stays(), undefined)
   write(0, { schemas: schemaOf('id') }, users)
-  assert.match(String((await eventually('the warning', stays)).reason), /^line 2: .*version 2 stays the latest/)
+  assert.match(String((await eventually('the warning', stays)).reason), /^line 2: .*version 2 remains the latest/)
 })
 
 test('the doctor names the connections of a former password, which a removal of the user ends', async t => {

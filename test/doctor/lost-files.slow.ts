@@ -59,7 +59,7 @@ test('the doctor names what is lost, and a repair gives up only that', async t =
   assert.match((await bayou({}, verify)).out, /error +store: The schema registry cannot be read: .*1\.json is missing/)
   const readiness = async () => await (await fetch(`${url}/health/ready`)).text()
   await eventually('the health says so, unasked by clients', async () => (await readiness()).includes('"unserved":["schemas"]'))
-  assert.match((await bayou(env, 'doctor')).out, /error +broker 0: It cannot serve schemas/)
+  assert.match((await bayou(env, 'doctor')).out, /error +broker 0: This broker cannot serve schemas/)
   assert.match(await (await fetch(`${url}/metrics`)).text(), /^bayou_unserved 1$/m)
   assert.match(await (await fetch(`${url}/api/v1/overview`)).text(), /"degraded".*cannot serve schemas/)
   await output({}, [...verify, '--repair'])

@@ -23,7 +23,7 @@ test('a condition sees the fields of messages, and no names of the statement aro
     assert.deepEqual(partitions, [{ partition: 0, records: 1, firstOffset: 2, lastOffset: 2 }])
     await refused(api.call('POST /topics/:topic/erasures/preview', { topic: without, where }), 400, 'INVALID_SQL')
   }
-  await assert.rejects(api.call('POST /topics/:topic/erasures/preview', { topic, where: 'o' }), /must be true or false/)
+  await assert.rejects(api.call('POST /topics/:topic/erasures/preview', { topic, where: 'o' }), /must be a boolean expression/)
 })
 
 // The row claims the offset of a record.

@@ -183,8 +183,8 @@ describe('erasure', { concurrency: true }, () => {
     assert.deepEqual(await preview(`after.email = '${secret}'`).then(({ records, warnings }) => [records, warnings]), [1, []])
     const blind = await preview('key IS NULL OR op IS NULL OR source.lsn = 1')
     assert.equal(blind.records, 0)
-    assert.match(blind.sideEffects.join(), /forgets the deletes that it has noted/)
-    assert.match(blind.warnings.join(), /3 rows whose records have left db. The condition cannot see key, source, op/)
+    assert.match(blind.sideEffects.join(), /loses its record of past deletes/)
+    assert.match(blind.warnings.join(), /3 rows whose records are no longer in db. The condition cannot read key, source, op/)
     const orders = [
       ...cases,
       { topic: 'db', by: ['--where', `after.email = '${secret}' OR op = 'x'`] },
@@ -254,7 +254,7 @@ describe('erasure', { concurrency: true }, () => {
     // So does a consumer, which asks again like any client.
     const firstRecords = async () => {
       const { code, out, error } = await bayou(restored.env, 'consume orders --from earliest --until-end --json')
-      if (code !== 0) assert.match(error + out, /^[^\n]*its leader returns no records[^\n]*\s*$/)
+      if (code !== 0) assert.match(error + out, /^[^\n]*timed out waiting for the leader to return records[^\n]*\s*$/)
       return code === 0 && out.split('\n').sort()
     }
     const early = await Promise.all([eventually('the records', firstRecords, 300_000), eventually('an answer', firstAnswer, 300_000)])
@@ -306,7 +306,7 @@ DeltaTable(path).create_checkpoint()`)
     await fails(bayou(env, 'erase orders --yes'), 2, /pass exactly one of/)
     await fails(bayou(env, 'erase orders --key a --where true --yes'), 2, /pass exactly one of/)
     await fails(bayou(env, 'erase missing --key a --yes'), 1, /does not exist/)
-    await fails(bayou(env, 'erase orders --receipt unknown'), 1, /no erasure/)
+    await fails(bayou(env, 'erase orders --receipt unknown'), 1, /erasure \S+ not found/)
     for (const where of ['false) OR (true', 'no_such_field = 1', 'true; SELECT 1', 'false UNION SELECT 1'])
       assert.notEqual((await bayou(env, ['erase', 'orders', '--where', where, '--yes'])).code, 0, where)
     assert.equal((await json<{ records: number }>('erase', 'orders', '--where', 'n > 5', '--dry-run')).records, 0)

@@ -55,7 +55,12 @@ for (const { topic, format, value, field, never } of shapes)
     assert.deepEqual(await found('--where', `${field} = '1@example.org'`), [[1, 1]])
     assert.deepEqual(await found('--key', keyWithSchema(2, 'int64')), [[2, 2]])
     assert.deepEqual(await found('--where', `${never} OR key IS NULL OR timestamp IS NULL`), [])
-    if (topic === 'envelopes') await fails(bayou(variablesOf(broker), ['erase', topic, '--where', 'source IS NULL', '--yes']), 1, /blindly/)
+    if (topic === 'envelopes')
+      await fails(
+        bayou(variablesOf(broker), ['erase', topic, '--where', 'source IS NULL', '--yes']),
+        1,
+        /could erase rows that do not match/,
+      )
     await run(`produce ${topic} -K |`, `${keyWithSchema(3, 'int32')}|${JSON.stringify({ ...value({ id: 3, email: 'x' }), extra: 1 })}\n`)
     if (topic === 'bytes') assert.deepEqual(await found('--where', `extra = 1 OR ${field} = '2@example.org'`), [[2, 3]])
   })

@@ -157,6 +157,6 @@ describe('a link to another Bayou', { concurrency: 3 }, () => {
   it('warns that an erasure does not reach the source', async () => {
     await linked('people', ['a'])
     const { out, error } = await target.run('erase people --key ann --dry-run')
-    assert.match(out + error, new RegExp(`The source of the link people \\(${sources.brokers[1]!.address}\\) keeps its records`))
+    assert.match(out + error, new RegExp(`The source cluster of link people \\(${sources.brokers[1]!.address}\\) still has the records`))
   })
 })

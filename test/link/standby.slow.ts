@@ -188,7 +188,9 @@ pairTest('a deleted mirror is copied anew, and its undelete under another name s
   await source.write('orders', ['b'])
   assert.deepEqual(await target.values('orders'), ['a', 'b'])
   const { warnings } = await target.call('POST', '/deleted-topics/orders/undelete', { as: 'old' })
-  assert.deepEqual(warnings, ['orders was a mirror of the link old. old is an ordinary topic, which gets no records of the source.'])
+  assert.deepEqual(warnings, [
+    'orders was a mirror on link old. old is a regular topic and will not receive records from the source cluster.',
+  ])
   await target.write('old', ['c'])
   assert.deepEqual(
     [await target.values('old'), await source.values('orders')],

@@ -211,10 +211,10 @@ describe('queries', { concurrency: 2 }, () => {
     await allow('READ', 'read')
     await allow('DESCRIBE', 'described')
     assert.deepEqual(await rowsOf(alice, 'SELECT value FROM "Read"'), [['read']])
-    await refused(rowsOf(alice, 'FROM "read" WHERE EXISTS (FROM described)'), 403, 'TOPIC_AUTHORIZATION_FAILED', /needs READ/)
-    await refused(rowsOf(alice, 'FROM hidden'), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /^topic hidden: it does not exist/)
+    await refused(rowsOf(alice, 'FROM "read" WHERE EXISTS (FROM described)'), 403, 'TOPIC_AUTHORIZATION_FAILED', /requires READ/)
+    await refused(rowsOf(alice, 'FROM hidden'), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /^topic hidden: does not exist/)
     for (const name of ['hidden', 'missing', '__transaction_state'])
-      await refused(alice.call('GET /sql/tables/:name', { name }), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /: it does not exist/)
+      await refused(alice.call('GET /sql/tables/:name', { name }), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /: does not exist/)
     assert.equal((await alice.call('GET /sql/tables/:name', { name: 'described' })).columns.length, 7)
   })
 

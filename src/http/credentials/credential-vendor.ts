@@ -76,9 +76,14 @@ export class CredentialVendor {
     const { config, journal, storeLocation } = this.#parts
     const { principal, address } = caller
     const need = onTopic('READ', topic.name)
-    caller.require(need, 'getting credentials')
+    caller.require(need, 'getting table credentials')
     if (!this.isEnabled)
-      throw new ApiError(400, 'NO_TABLE_CREDENTIALS', 'this broker hands out no credentials', 'Set table.credentials.enable to true.')
+      throw new ApiError(
+        400,
+        'NO_TABLE_CREDENTIALS',
+        'table credentials are disabled on this broker',
+        'Set table.credentials.enable to true.',
+      )
     const obstacle = obstacleTo('vendCredentials', topic, journal.state)
     if (obstacle !== null)
       throw new ApiError(
@@ -88,8 +93,13 @@ export class CredentialVendor {
         obstacle.hint,
       )
     if (await this.#hasRestoredRows(topic).catch((error: unknown) => this.#fail(error, folder))) {
-      const reason = 'it is restored, and earlier versions of its table still have erased records'
-      throw new ApiError(503, 'NO_TABLE_CREDENTIALS', `topic ${topic.name}: ${reason}`, 'Try again when its erasure has a receipt.')
+      const reason = 'the topic was restored, and earlier versions of its table still contain erased records'
+      throw new ApiError(
+        503,
+        'NO_TABLE_CREDENTIALS',
+        `topic ${topic.name}: ${reason}`,
+        'Try again when the erasure has completed and has a receipt.',
+      )
     }
 
     const { audited, ...session } = await this.#slots.run(caller.holder, () => this.#sessionOf(folder, principal), signal)
@@ -109,7 +119,7 @@ export class CredentialVendor {
   async readsObjects(): Promise<boolean> {
     const { env, engine } = this.#parts
     const reads = await withTimeout(env.clock, READ_TRIAL_MS, (await this.#openService()).readsObjects(engine.store))
-    if (reads === undefined) throw new StoreError('timeout', `the store has not answered within ${READ_TRIAL_MS} ms`)
+    if (reads === undefined) throw new StoreError('timeout', `the object store did not respond within ${READ_TRIAL_MS} ms`)
     return reads
   }
 
@@ -168,7 +178,7 @@ export class CredentialVendor {
     const admitted = this.#logLimiter.admit(error.kind)
     if (admitted !== null)
       this.#parts.log.warn({ location, reason: error.message, ...admitted }, 'the store has issued no credentials for a table')
-    const hint = 'An administrator finds the cause with bayou doctor, and in the log of the broker.'
-    throw new ApiError(503, 'NO_TABLE_CREDENTIALS', 'the object store has issued no credentials for the table', hint)
+    const hint = 'An administrator can find the cause with bayou doctor or in the broker log.'
+    throw new ApiError(503, 'NO_TABLE_CREDENTIALS', 'the object store did not issue credentials for the table', hint)
   }
 }

@@ -79,7 +79,7 @@ interface Login {
   readonly isOutdated?: (() => boolean) | undefined
 }
 
-const refused: Refusal = { reason: 'authentication is needed' }
+const refused: Refusal = { reason: 'authentication is required' }
 /** The client of a route that needs no authentication. */
 export const nobody: Identity = { principal: anonymous, isRevoked: () => false }
 const everybody: Identity = { ...nobody, isMonitor: true }

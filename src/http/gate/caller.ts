@@ -113,15 +113,21 @@ export class Caller implements AuditedClient {
   }
 
   /** Throws ApiError unless `isGranted(need)`. `what` names the action in the error message. */
-  require(need: Need, what = 'this'): void {
+  require(need: Need, what = 'this operation'): void {
     if (this.isGranted(need)) return
     const { operation, type, name, unlessDeniedOn, subject } = need
     if (subject !== undefined)
-      throw new ApiError(403, 'SCHEMAS_NOT_ALLOWED', `User is denied: ${what} needs ${operation} on ${auditedResource(type, name)}.`)
+      throw new ApiError(
+        403,
+        'SCHEMAS_NOT_ALLOWED',
+        `User is denied: ${what} requires ${operation} permission on ${auditedResource(type, name)}.`,
+      )
     const message =
-      name === undefined ? `cluster: ${what} needs ${operation} on the cluster` : `topic ${name}: ${what} needs ${operation} on it`
+      name === undefined
+        ? `cluster: ${what} requires ${operation} permission on the cluster`
+        : `topic ${name}: ${what} requires ${operation} permission on the topic`
     const denial = unlessDeniedOn === undefined ? '' : `, and no ACL that denies ${operation} on ${unlessDeniedOn}`
-    throw new ApiError(403, `${type}_AUTHORIZATION_FAILED`, message + denial, 'An administrator can allow it with an ACL.')
+    throw new ApiError(403, `${type}_AUTHORIZATION_FAILED`, message + denial, 'An administrator can grant this permission with an ACL.')
   }
 
   /** Returns whether `http.api` allows this. A refusal is written to the audit log. */

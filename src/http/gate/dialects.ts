@@ -36,7 +36,7 @@ export const apiDialect: Dialect = {
   paths: ['/api/v1/*'],
   url: /^(?:[^/]*\/\/[^/]*)?\/[^/]*\/[^/]*([^?]*)\??(.*)$/s,
   isApi: true,
-  body: jsonBody(jsonType, 'Send one JSON object, as /api/v1/openapi.json describes it.'),
+  body: jsonBody(jsonType, 'Send one JSON object, as described in /api/v1/openapi.json.'),
   errorOf: (_, problem) => problem,
 }
 
@@ -69,7 +69,7 @@ export const catalogDialect: Dialect = {
   paths: ['/iceberg/*'],
   url: /^(?:[^/]*\/\/[^/]*)?\/[^/]*\/v1(\/[^?]*?)\/?(?:\?(.*))?$/s,
   body: jsonBody(jsonType, 'The catalog is read-only.'),
-  closed: () => 'the catalog is closed on this HTTP port',
+  closed: () => 'access to the catalog is not allowed on this HTTP port',
   errorOf(code, problem) {
     const type = problem.code.endsWith('Exception') ? problem.code : (catalogErrorTypes[code] ?? 'BadRequestException')
     return { error: { message: textOf(problem), type, code } }

@@ -179,7 +179,11 @@ export class Gate {
     const { authority, clock } = this.#parts
     const address = socket.remoteAddress ?? ''
     if (admits !== 'probes' && !this.#isOwnName.port(headers.host))
-      throw new ApiError(421, 'UNKNOWN_HOST', `${headers.host} is not a name of this broker; http.hosts can add it`)
+      throw new ApiError(
+        421,
+        'UNKNOWN_HOST',
+        `${headers.host} is not an allowed host name for this broker; add it to the http.hosts setting`,
+      )
     const identity = admits === 'users' ? await this.#authenticate(headers, address, dialect) : nobody
     if (dialect.isApi) this.#assertSameOrigin(request, dialect)
     const permission = this.#permissions[identity.isOAuth ? 'oauth' : proxyHeaders.some(name => name in headers) ? 'proxied' : 'direct']
@@ -188,7 +192,7 @@ export class Gate {
 
   async #authenticate(headers: IncomingHttpHeaders, address: string, dialect: Dialect): Promise<Identity> {
     const identity = await this.#parts.authentication.identify({ headers, address, isCatalog: dialect === catalogDialect })
-    if (identity === 'busy') throw new ApiError(503, 'NOT_READY', 'users cannot be authenticated now')
+    if (identity === 'busy') throw new ApiError(503, 'NOT_READY', 'authentication is temporarily unavailable')
     if ('reason' in identity) throw new ApiError(401, 'AUTHENTICATION_NEEDED', identity.reason)
     return identity
   }
@@ -198,12 +202,12 @@ export class Gate {
       throw new ApiError(
         421,
         'UNKNOWN_HOST',
-        `${headers.host} is not a name of this broker`,
-        'Add it to the setting http.hosts. On Kubernetes, use SERVICE.NAMESPACE.svc.',
+        `${headers.host} is not an allowed host name for this broker`,
+        'Add it to the http.hosts setting. On Kubernetes, use SERVICE.NAMESPACE.svc.',
       )
     if (isOfOtherOrigin(headers)) {
-      const hint = 'Call it from a server instead. A proxy in front of the console must keep the header Host.'
-      throw new ApiError(403, 'OTHER_ORIGIN', 'pages of other origins may not use the API', hint)
+      const hint = 'Call the API from a server instead. A proxy in front of the console must preserve the Host header.'
+      throw new ApiError(403, 'OTHER_ORIGIN', 'cross-origin requests to the API are not allowed', hint)
     }
     // Forms cannot send this type, and scripts of other origins only after a CORS request, which is never granted.
     if (withBody.has(method) && body?.type.test(headers['content-type'] ?? '') === false)
@@ -223,7 +227,12 @@ export class Gate {
 
   #admit({ request: { socket }, writer: { signal }, key }: Passage, caller: Caller, holder: Holder, bodyBytes: number): Hold {
     if (!this.connections.assign(socket, holder.name))
-      throw new ApiError(503, 'BUSY', `this client has ${CONNECTIONS_MAX} connections with open requests`, 'Try again.')
+      throw new ApiError(
+        503,
+        'BUSY',
+        `this client has reached the limit of ${CONNECTIONS_MAX} connections with requests in progress`,
+        'Try again.',
+      )
     return this.#holdings.open(holder, bodyBytes, {
       signal,
       isRevoked: () => caller.identity.isRevoked(),
@@ -241,14 +250,14 @@ export class Gate {
 
   #refusalOf(error: unknown, { routes, path, request, writer }: Passage): ApiError {
     if (error instanceof ApiError) return error
-    if (writer.signal.aborted) return new ApiError(503, 'NOT_ANSWERED', 'the client has left')
+    if (writer.signal.aborted) return new ApiError(503, 'NOT_ANSWERED', 'the client disconnected')
     try {
       if (routes?.refusalOf !== undefined) return routes.refusalOf(error, path)
     } catch {
       // The service does not expect this error, so it is logged below as an internal error.
     }
     this.#parts.log.error({ err: error, path: request.url?.split('?', 1)[0] }, 'an HTTP request failed')
-    return new ApiError(500, 'INTERNAL_ERROR', 'internal error', 'The log of the broker has the cause.')
+    return new ApiError(500, 'INTERNAL_ERROR', 'internal error', 'See the broker log for the cause.')
   }
 
   #headersOf({ status, code, message }: ApiError, { headers }: IncomingMessage): Record<string, string> {

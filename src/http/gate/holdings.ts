@@ -243,5 +243,5 @@ export class Holdings {
 }
 
 function busy(): ApiError {
-  return new ApiError(503, 'BUSY', 'too many requests are open', 'Read or close the responses that are open, and try again.')
+  return new ApiError(503, 'BUSY', 'too many requests are in progress', 'Finish reading or close any open responses, then try again.')
 }

@@ -34,20 +34,20 @@ export function permissionOf(config: Config, kind: ClientKind): Permission {
 
 function openingOf(config: Config, kind: ClientKind): Opening {
   const mode = config['http.api']
-  if (mode === 'off') return { exposures: [], hint: 'The setting http.api is off.' }
-  if (mode === 'read') return { exposures: ['view', 'records'], hint: 'The setting http.api is read; write allows changes.' }
+  if (mode === 'off') return { exposures: [], hint: 'The http.api setting is off.' }
+  if (mode === 'read') return { exposures: ['view', 'records'], hint: 'The http.api setting is read. Set it to write to allow changes.' }
   if (mode === 'write' || kind === 'oauth') return everything
   // In earlier releases `http.token` served only for monitoring. It must not become a way around the authentication of the Kafka listeners.
   if (config['http.auth'] === 'bearer' && config['authorizer.class.name'] === '' && !hasOpenListener(config)) {
     return {
       exposures: ['view'],
-      hint: 'All Kafka listeners need authentication. Set http.api to read or write to trust http.token as well.',
+      hint: 'All Kafka listeners require authentication. Set http.api to read or write to grant that access to clients that use http.token.',
     }
   }
   if (config['http.auth'] !== 'none') return everything
   const reason = whyClosed(config, kind === 'proxied')
   if (reason === null) return everything
-  return { exposures: ['view'], hint: `${reason}. Set http.auth, or set http.api to read or write to allow it without authentication.` }
+  return { exposures: ['view'], hint: `${reason}. Set http.auth, or set http.api to read or write to allow access without authentication.` }
 }
 
 /**
@@ -55,9 +55,9 @@ function openingOf(config: Config, kind: ClientKind): Opening {
  * well.
  */
 function whyClosed(config: Config, isProxied: boolean): string | null {
-  if (config.http === null || !isLoopback(config.http.host)) return 'The HTTP port is not on a loopback address'
-  if (isProxied) return 'The request has come through a proxy'
-  return hasOpenListener(config) ? null : 'All Kafka listeners need authentication'
+  if (config.http === null || !isLoopback(config.http.host)) return 'The HTTP port is not bound to a loopback address'
+  if (isProxied) return 'The request came through a proxy'
+  return hasOpenListener(config) ? null : 'All Kafka listeners require authentication'
 }
 
 /** Whether a Kafka listener admits clients without authentication. */

@@ -40,12 +40,12 @@ export async function requireReferences(
     const key = `${reference.version} ${reference.subject}`
     if (seen.has(key)) return
     const isTooMany = seen.add(key).size > 2 * schemaLimits.dependencies
-    if (isTooMany) throw new ApiError(422, '42209', `A schema may refer to at most ${schemaLimits.dependencies} others.`)
+    if (isTooMany) throw new ApiError(422, '42209', `A schema can reference at most ${schemaLimits.dependencies} other schemas.`)
     if (!caller.isGranted(onSubject('read', reference.subject)))
       throw new ApiError(
         403,
         'SCHEMAS_NOT_ALLOWED',
-        `User is denied: the reference ${via} needs DESCRIBE on the topic of each subject that it leads to.`,
+        `User is denied: the reference ${via} requires DESCRIBE permission on the topic of every subject that it references, directly or indirectly.`,
       )
     for (const next of await referencesOf(reference)) await visit(next, via)
   }

@@ -173,7 +173,7 @@ export class Play {
     }
     if (declared.hasDerived && topics.byName(DERIVED)?.derivation === undefined) {
       assert.ok(this.#mayBeTaken, `${DERIVED} is not derived, although no client has come first`)
-      assertNamed(`declared-derived ${DERIVED}`, /is an ordinary topic/)
+      assertNamed(`declared-derived ${DERIVED}`, /already exists as a regular topic/)
     }
     assert.deepEqual(quotaStore.all().get('users/ann'), { consumer_byte_rate: declared.rate })
     assert.deepEqual(

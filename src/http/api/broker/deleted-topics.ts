@@ -29,9 +29,9 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
 
   async 'POST /deleted-topics/:topic/undelete'({ topic, id, as: name = topic }, context) {
     const { caller, parts } = context
-    if (!caller.may(onCluster('CREATE'))) caller.require(onTopic('CREATE', name), 'an undelete')
+    if (!caller.may(onCluster('CREATE'))) caller.require(onTopic('CREATE', name), 'undeleting a topic')
     // The ACLs of the new name could show the records to a user who was not allowed to read them.
-    if (name !== topic) caller.require(onTopic('READ', topic), 'an undelete under another name')
+    if (name !== topic) caller.require(onTopic('READ', topic), 'undeleting a topic under another name')
     const softDeleted = await find(topic, id, context)
     caller.noteChange(onTopic('CREATE', name))
     const outcome = await parts.broker.deletedTopics.undelete(softDeleted.id, name)
@@ -68,7 +68,7 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
 function mirrorWarnings(softDeleted: SoftDeletedTopic, name: string): string[] {
   if (!isMirror(softDeleted) || name === softDeleted.name) return []
   return [
-    `${softDeleted.name} was a mirror of the link ${softDeleted.mirror.link}. ${name} is an ordinary topic, which gets no records of the source.`,
+    `${softDeleted.name} was a mirror on link ${softDeleted.mirror.link}. ${name} is a regular topic and will not receive records from the source cluster.`,
   ]
 }
 
@@ -81,7 +81,7 @@ function retentionWarnings(softDeleted: SoftDeletedTopic, { clock, parts }: Brok
   const expiredBeforeMs = clock.now() - lifeMs
   if (expiredBeforeMs < softDeleted.createdMs) return []
   const before = new Date(expiredBeforeMs).toISOString()
-  return [`Retention went on while the topic was deleted, so records from before ${before} may be gone.`]
+  return [`Retention still applied while the topic was deleted, so records from before ${before} may have expired.`]
 }
 
 /** Returns the soft-deleted topics, the most recently deleted first. */
@@ -93,6 +93,11 @@ async function softDeletedTopics({ parts: { broker } }: BrokerContext): Promise<
 async function find(name: string, id: string | undefined, context: BrokerContext): Promise<SoftDeletedTopic> {
   const found = (await softDeletedTopics(context)).find(topic => topic.name === name && (id ?? topic.id) === topic.id)
   if (found !== undefined) return found
-  const message = `topic ${name}: no deleted topic of this name${id === undefined ? '' : ' and id'} is kept`
-  throw new ApiError(404, 'NO_SUCH_DELETED_TOPIC', message, 'A deleted topic is kept for topic.delete.delay.ms, unless it is purged.')
+  const message = `topic ${name}: no deleted topic with this name${id === undefined ? '' : ' and id'} was found`
+  throw new ApiError(
+    404,
+    'NO_SUCH_DELETED_TOPIC',
+    message,
+    'Deleted topics are retained for topic.delete.delay.ms, unless they are purged earlier.',
+  )
 }

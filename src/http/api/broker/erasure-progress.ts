@@ -14,7 +14,7 @@ export function holdUpOf({ waitsFor, lanes, stepMs }: RunningErasure, { incarnat
   if (waitsFor !== undefined) return waitsFor
   const brokers = new Set(lanes.flatMap(incarnation => incarnations.get(incarnation)?.brokerId ?? []))
   if (brokers.size === 0 || nowMs - stepMs < LANES_USUAL_MS) return null
-  return `the lanes of the brokers ${[...brokers].join(', ')} have records that cannot be flushed yet: of an open transaction, or for a suspended table`
+  return `the write-ahead logs of brokers ${[...brokers].join(', ')} contain records that cannot be flushed yet, because of an open transaction or a suspended table`
 }
 
 /** Returns the running erasures, the oldest first. */

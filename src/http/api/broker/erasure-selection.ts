@@ -48,7 +48,7 @@ interface Current {
 }
 
 const FORGOTTEN_DELETES =
-  'The current-state table forgets the deletes that it has noted, of all keys. An older change that arrives later, as after a restart of the connector, brings its row back until the delete is repeated too.'
+  'The current-state table loses its record of past deletes, for all keys. If an older change arrives later, for example after a connector restart, the deleted row reappears until the delete is replayed too.'
 const STORED = 'bayou_stored'
 const schemas = new Map([
   ['topics', placedRecords],
@@ -62,7 +62,7 @@ export async function selectRecords(
   context: BrokerContext,
 ): Promise<Selection> {
   const keys = given?.map(key => Uint8Array.from(typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64')))
-  if ((keys === undefined) === (where === undefined)) throw invalid('give either keys or where')
+  if ((keys === undefined) === (where === undefined)) throw invalid('specify exactly one of "keys" and "where"')
   const { parts, clock, signal } = context
   const ends = await flushAll(parts.broker.engine.shardNetwork.of({ id: null, topicId: topic.id }), topic.partitions, clock, signal)
   const table = await parts.tables.reader.open(topic, { flush: true, signal })
@@ -93,7 +93,7 @@ export async function selectRecords(
   const told = [...new Set(warnings), ...sparedGaps(spared)]
   if (onlyByFirst > 0)
     told.push(
-      `The condition matches ${rowsText(onlyByFirst)} only by ${firstValueWords}, which an older release wrote into the column. The erasure includes them, although consumers take the last value.`,
+      `The condition matches ${rowsText(onlyByFirst)} only on ${firstValueWords}, which an older release wrote to the column. The erasure includes them, although consumers use the last value.`,
     )
   const selected = { state, keys, positions }
   const omitted = omitsFingerprints(topic.id, selected) ? [`Not reached: ${OMITTED_GAP}`] : []
@@ -102,7 +102,7 @@ export async function selectRecords(
 }
 
 function refuseUnreadable(error: unknown): never {
-  throw isLasting(error) ? new ErasureRefusedError(`a file of the table cannot be searched: ${(error as Error).message}`) : error
+  throw isLasting(error) ? new ErasureRefusedError(`a data file in the table cannot be searched: ${(error as Error).message}`) : error
 }
 
 /**
@@ -114,7 +114,9 @@ async function currentTableOf(topic: TopicRecord, { parts }: BrokerContext): Pro
   if (state === null || factsOf(state.metadata) === null) return null
   const stored = storedOf(state)
   if (stored !== null) return { state, stored }
-  throw new ErasureRefusedError(`another program has changed the files of ${state.location}; RESTORE it, or delete its folder`)
+  throw new ErasureRefusedError(
+    `another program has changed the files of ${state.location}; run RESTORE on that table, or delete its folder`,
+  )
 }
 
 async function withKeys(
@@ -152,7 +154,7 @@ async function withCondition(
   found.push(await (lacked.length === 0 ? matching(`${STORED}.${name}`, where, context) : inOutlivedRows(topic, lacked, where, context)))
   const retired = current.stored.columns.map(column => column.name).filter(column => words.has(folded(column)))
   if (hasOnlyBytes(fields) && retired.some(column => !fields.some(field => field.name === column)))
-    found.push({ runs: [], warnings: ['The condition cannot see the columns that only the current-state table still has.'] })
+    found.push({ runs: [], warnings: ['The condition cannot be evaluated on columns that now exist only in the current-state table.'] })
   return { runs: found.flatMap(({ runs }) => runs), warnings: found.flatMap(({ warnings }) => warnings) }
 }
 
@@ -170,10 +172,12 @@ async function inOutlivedRows(topic: TopicRecord, lacked: readonly string[], whe
   const { runs, warnings } = await matching(outlived, where, context)
   const rows = await count(outlived)
   if (rows === 0) return { runs, warnings }
-  const lack = `The current-state table has ${rowsText(rows)} whose records have left ${topic.name}. The condition cannot see ${listText(lacked)} there`
+  const lack = `The current-state table has ${rowsText(rows)} whose records are no longer in ${topic.name}. The condition cannot read ${listText(lacked)} in those rows`
   const blank = `(SELECT t.* FROM range(1) LEFT JOIN (FROM ${STORED}.${name} LIMIT 0) AS t ON true) AS ${name}`
   if (runs.length > 0 && (await count(`${blank} WHERE (\n${where}\n)`)) > 0)
-    throw new ErasureRefusedError(`${lack}, and is true for NULL, so it would erase them blindly; name only the columns of the rows`)
+    throw new ErasureRefusedError(
+      `${lack}, and it is true for NULL, so it could erase rows that do not match; use only columns that those rows have`,
+    )
   return { runs, warnings: [...warnings, `${lack}.`] }
 }
 
@@ -182,7 +186,7 @@ async function matching(table: string, where: string, context: BrokerContext, ke
   // fields of the same name.
   const condition = `(\n${where}\n)`
   // Without this check, DuckDB would treat every number except 0 as true.
-  const isBoolean = `CASE typeof(${condition}) WHEN 'BOOLEAN' THEN true ELSE error('the condition must be true or false, such as id = 7') END`
+  const isBoolean = `CASE typeof(${condition}) WHEN 'BOOLEAN' THEN true ELSE error('the condition must be a boolean expression, such as id = 7') END`
   const rows = `SELECT DISTINCT "partition", "offset" FROM ${table} WHERE ${condition} AND ${isBoolean}`
   const runs = `SELECT p, min(o) AS a, max(o) AS b FROM (SELECT p, o, o - row_number() OVER (PARTITION BY p ORDER BY o) AS run FROM (${rows}) AS t(p, o))`
   const sql = `SELECT list([p, a, b]) AS runs FROM (${runs} GROUP BY p, run LIMIT ${RUNS_MAX + 1})`

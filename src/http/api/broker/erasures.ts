@@ -39,7 +39,7 @@ import { notesOf, unsearchedBy, unsearchedByOlder } from '../derived/unreached.t
 /** Limits the running erasures, because each has its own loop on the coordinator and rewrites files independently. */
 const RUNNING_MAX = 100
 const sideEffects = [
-  'All earlier versions of the tables are deleted, with what compaction and retention have left in them. That ends time travel, the history of Iceberg and the change data feed up to the erasure.',
+  'All earlier table versions are deleted, including data that compaction and retention left in them. Time travel, Iceberg history and the change data feed will not be available for anything before the erasure.',
 ]
 
 export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerContext> = {
@@ -113,7 +113,8 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
         await store.delete([erasureKey(facts, 'order'), fingerprintsKey(facts)])
         throw outcome.reason
       }
-      if (outcome.kind !== 'appended') throw new ApiError(503, 'REQUEST_TIMED_OUT', givenUp(outcome), 'Look at the list of erasures.')
+      if (outcome.kind !== 'appended')
+        throw new ApiError(503, 'REQUEST_TIMED_OUT', givenUp(outcome), 'List the erasures to check whether this one has started.')
       const { id, requestedBy: principal, condition, records } = facts
       log.info({ topic: topic.name, id, principal, condition, records }, 'erasure begun')
       await announcer.announce([])
@@ -144,7 +145,7 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       // An erasure goes on when its topic is deleted, and its receipt stays.
       const topicId = await topicIdOf(context.parts.tables.store, id)
       const earlier = topicId === null ? null : await describe({ topicId, id }, followers, context)
-      if (earlier?.topic !== name) throw new ApiError(404, 'NO_SUCH_ERASURE', `topic ${name}: it has no erasure ${id}`)
+      if (earlier?.topic !== name) throw new ApiError(404, 'NO_SUCH_ERASURE', `topic ${name}: erasure ${id} not found`)
       return earlier
     }),
 }
@@ -162,7 +163,7 @@ function derivedEffects(topic: TopicRecord, ancestry: Ancestry, { parts: { broke
   const names = Array.from(reached, ({ name }) => name).slice(1)
   return names.length === 0
     ? []
-    : [`The rows that these records have yielded are erased too, with the earlier versions of ${names.join(', ')}.`]
+    : [`Rows derived from these records are erased too, along with the earlier table versions of ${names.join(', ')}.`]
 }
 
 function copyWarnings({ name, mirror }: TopicRecord, { parts: { broker } }: BrokerContext): string[] {
@@ -170,25 +171,25 @@ function copyWarnings({ name, mirror }: TopicRecord, { parts: { broker } }: Brok
   const link = links.get(mirror?.link ?? '')
   return [
     softDeletedTopics.values().some(softDeleted => softDeleted.name === name) &&
-      `A deleted topic ${name} is kept, and is not searched. Purge it, or undelete it under another name and erase there too.`,
+      `A deleted topic named ${name} is still retained and is not searched. Purge it, or undelete it under another name and run the erasure on it too.`,
     link !== undefined &&
-      `The source of the link ${link.name} (${link.bootstrap}) keeps its records. Erase them there too: a new mirror would copy them again.`,
+      `The source cluster of link ${link.name} (${link.bootstrap}) still has the records. Erase them there too, or a new mirror would copy them again.`,
   ].filter(warning => warning !== false)
 }
 
 async function topicNamed(name: string, context: BrokerContext): Promise<TopicRecord> {
   const topic = await orSoftDeleted(name, context)
   if (topic !== null) return topic
-  throw new ApiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', `topic ${name}: it does not exist`)
+  throw new ApiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', `topic ${name}: does not exist`)
 }
 
 async function erasableTopic(name: string, context: BrokerContext): Promise<TopicRecord> {
   // The number of records that match a condition reveals their content, so the caller must be allowed to read them.
-  context.caller.require(onTopic('READ', name), 'an erasure')
+  context.caller.require(onTopic('READ', name), 'erasing records')
   const topic = await topicNamed(name, context)
   const obstacle = obstacleIn(context.parts.broker.journal.state, topic)
   if (obstacle !== null) throw obstacle
-  if (context.parts.broker.engine.isReadOnly) throw refusal('the store takes no writes')
+  if (context.parts.broker.engine.isReadOnly) throw refusal('the object store is not accepting writes')
   return topic
 }
 
@@ -201,9 +202,14 @@ function obstacleIn(state: JournalState, topic: TopicRecord): ApiError | null {
       : new ApiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', message, obstacle.hint)
   }
   const older = brokersBelow(state, erasuresLevel)
-  if (older.length > 0) return refusal(`brokers of an earlier release are running (${older.join(', ')})`, 'Finish the upgrade first.')
+  if (older.length > 0) return refusal(`some brokers are still running an older release (${older.join(', ')})`, 'Finish the upgrade first.')
   if (state.erasures.size < RUNNING_MAX) return null
-  return new ApiError(503, 'BUSY', `${RUNNING_MAX} erasures are under way`, 'Try again later. One erasure takes many keys.')
+  return new ApiError(
+    503,
+    'BUSY',
+    `${RUNNING_MAX} erasures are already in progress, which is the maximum`,
+    'Try again later. A single erasure can cover many keys.',
+  )
 }
 
 async function describe(
@@ -269,6 +275,6 @@ async function withApiErrors<T>(work: () => Promise<T>): Promise<T> {
   } catch (error) {
     if (error instanceof ErasureRefusedError) throw refusal(error.message)
     if (!(error instanceof StoreError || error instanceof DeltaError || error instanceof FileGoneError)) throw error
-    throw new ApiError(503, 'TABLE_NOT_READABLE', `the table or the store cannot be used: ${error.message}`, 'Try again.')
+    throw new ApiError(503, 'TABLE_NOT_READABLE', `cannot access the table or the object store: ${error.message}`, 'Try again.')
   }
 }

@@ -24,7 +24,7 @@ export async function longTransactions({ parts }: BrokerContext): Promise<Map<st
 export function transactionWarnings(topic: string, long: ReadonlyMap<string, LongTransaction>, context: BrokerContext): string[] {
   const transaction = long.get(topic)
   if (transaction === undefined) return []
-  return [`The table of ${topic} lacks the records that wait behind ${shown(transaction, context)}. See bayou transactions list`]
+  return [`The table of ${topic} is missing records that are blocked by ${shown(transaction, context)}. See bayou transactions list`]
 }
 
 export async function transactionFindings(context: BrokerContext): Promise<Finding[]> {
@@ -34,8 +34,8 @@ export async function transactionFindings(context: BrokerContext): Promise<Findi
       id: 'transaction.open',
       severity: 'warning',
       subject: `topic ${topic}`,
-      message: `Its table and its read_committed consumers wait behind ${shown(transaction, context)}.`,
-      advice: `It times out after ${Math.round(transaction.timeoutMs / 1000)} s. If its producer hangs or is gone, end it with bayou transactions abort.`,
+      message: `Table flushes and read_committed consumers are blocked by ${shown(transaction, context)}.`,
+      advice: `The transaction times out after ${Math.round(transaction.timeoutMs / 1000)} s. If its producer is hung or no longer running, abort it with bayou transactions abort.`,
     }))
 }
 

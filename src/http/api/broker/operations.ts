@@ -126,9 +126,9 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
     const { parts } = context
     const brokerId = wanted ?? parts.broker.node.id
     const live = parts.broker.leaders.brokers().find(candidate => candidate.brokerId === brokerId)
-    if (live === undefined) throw new ApiError(404, 'BROKER_ID_NOT_REGISTERED', `there is no broker ${brokerId}`)
+    if (live === undefined) throw new ApiError(404, 'BROKER_ID_NOT_REGISTERED', `broker ${brokerId} is not registered in the cluster`)
     const settings = await askBroker(parts, live, 'settings')
-    if (settings === null) throw new ApiError(503, 'BROKER_NOT_AVAILABLE', `broker ${brokerId} does not answer`, 'Try again.')
+    if (settings === null) throw new ApiError(503, 'BROKER_NOT_AVAILABLE', `broker ${brokerId} is not responding`, 'Try again.')
     return { brokerId, settings }
   },
 
@@ -154,7 +154,9 @@ function withWarnings(created: Output<'POST /topics'>, { parts: { broker } }: Br
   const unpublished = whyNotPublished(broker.config)(topic)
   const warnings = [
     ...(unpublished === null ? [] : [`${topic.name} matches catalog.topics, but is not published: ${unpublished.reason}.`]),
-    ...ignoredRetention(topic).map(name => `${name} has no effect: the other program decides what is in an attached table.`),
+    ...ignoredRetention(topic).map(
+      name => `${name} has no effect: the contents of an attached table are controlled by its external writer.`,
+    ),
   ]
   return warnings.length === 0 ? created : { ...created, warnings }
 }

@@ -20,7 +20,7 @@ type Statuses = Awaited<ReturnType<typeof askAll<'status'>>>
 export function troublesOf({ broker: { journal, env } }: AdminParts, answers: Statuses): Trouble[] {
   return answers.flatMap(({ broker: { brokerId: id, incarnation }, report }) => {
     const isPassing = isStartingOrStopping(journal.state, incarnation, env.clock.now())
-    if (report === null) return [{ reason: `broker ${id} does not answer`, isRestart: isPassing }]
+    if (report === null) return [{ reason: `broker ${id} is not responding`, isRestart: isPassing }]
     const { status, troubledTables, unserved = [] } = report
     const isRestart = status.notReady === 'stopping' || (status.notReady === 'recovering' && isPassing)
     const others = [

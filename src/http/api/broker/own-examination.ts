@@ -13,8 +13,8 @@ const partlySampled: Finding = {
   id: 'table.samples',
   severity: 'info',
   subject: 'tables',
-  message: 'The format of messages was checked only in the topics that this broker leads, because there is no super user.',
-  advice: 'Run the doctor beside each broker, or as a user who may read the topics.',
+  message: 'Message formats were checked only for the topics that this broker leads, because no super user is configured.',
+  advice: 'Run bayou doctor on each broker host, or as a user who is authorized to read the topics.',
 }
 
 export async function examine(parts: AdminParts): Promise<Examination> {

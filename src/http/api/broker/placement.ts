@@ -9,7 +9,7 @@ const LIMITS = `${SPREAD_FROM.traffic / 2 ** 20} MiB/s or ${SPREAD_FROM.partitio
 
 function limitsAt(trafficMax: number): string {
   if (trafficMax === SPREAD_FROM.traffic) return LIMITS
-  return `${(trafficMax / 2 ** 20).toFixed(2)} MiB/s, which saturated a broker, or ${SPREAD_FROM.partitions} partitions`
+  return `${(trafficMax / 2 ** 20).toFixed(2)} MiB/s (the rate that saturated a broker) or ${SPREAD_FROM.partitions} partitions`
 }
 
 export function placementOf(packing: Packing, config: Config): NonNullable<Overview['placement']> {
@@ -17,15 +17,21 @@ export function placementOf(packing: Packing, config: Config): NonNullable<Overv
   if (!packsLeaders(config)) return { mode: 'spread', reason: 'balanced by traffic and partitions' }
   switch (packing.kind) {
     case 'off':
-      return { mode: 'spread', reason: `brokers with an earlier release or other settings do not pack: ${packing.refusing.join(', ')}` }
+      return {
+        mode: 'spread',
+        reason: `leaders cannot be packed onto one broker, because these brokers run an older release or have different settings: ${packing.refusing.join(', ')}`,
+      }
     case 'spread':
-      return { mode: 'spread', reason: `the load is above half of ${limitsAt(packing.trafficMax)}` }
+      return {
+        mode: 'spread',
+        reason: `the load is more than half of the limit for a single leader, which is ${limitsAt(packing.trafficMax)}`,
+      }
     case 'gathering':
-      return { mode: 'packing', reason: `topics move to broker ${packing.home.brokerId} if the load stays small` }
+      return { mode: 'packing', reason: `leadership will move to broker ${packing.home.brokerId} if the load stays low` }
     case 'packed':
       return {
         mode: 'packed',
-        reason: `broker ${packing.home.brokerId} leads all but pinned and split topics, which saves writes; they spread from ${LIMITS} on, or if it is saturated`,
+        reason: `broker ${packing.home.brokerId} leads all topics except pinned and split ones, to reduce object store writes; leaders are spread out again at ${LIMITS}, or if that broker is saturated`,
       }
   }
 }

@@ -30,7 +30,8 @@ export async function read<T>({ broker }: AdminParts, path: string, shape: z.Zod
   const body = await answered(broker.schemas.read(path))
   if (body === null) return null
   const { data, success } = shape.safeParse(body)
-  if (!success) throw new ApiError(502, 'REGISTRY_FAILED', `the schema registry does not answer as Confluent's does (GET ${path})`)
+  if (!success)
+    throw new ApiError(502, 'REGISTRY_FAILED', `the schema registry's response is not compatible with the Confluent API (GET ${path})`)
   return data
 }
 
@@ -71,9 +72,10 @@ async function answered<T>(request: Promise<T>): Promise<T> {
   try {
     return await request
   } catch (error) {
-    if (error instanceof StoreError) throw new ApiError(503, 'REGISTRY_FAILED', `the schema registry cannot read the store (${error.kind})`)
+    if (error instanceof StoreError)
+      throw new ApiError(503, 'REGISTRY_FAILED', `the schema registry cannot read from the object store (${error.kind})`)
     if (error instanceof Refusal) throw new ApiError(503, 'REGISTRY_FAILED', error.message)
     if ((error as Error).name !== 'RemoteError') throw error
-    throw new ApiError(502, 'REGISTRY_FAILED', (error as Error).message, 'Check the settings schema.registry.* of the broker.')
+    throw new ApiError(502, 'REGISTRY_FAILED', (error as Error).message, 'Check the schema.registry.* broker settings.')
   }
 }

@@ -35,7 +35,7 @@ export const schemaOperations: Operations<keyof typeof schemaRoutes, BrokerConte
   async 'GET /subjects/:subject'({ subject }, context) {
     const { parts } = context
     const [summary, versions] = await Promise.all([summaryOf(parts, subject), read(parts, `${pathOf(subject)}/versions`, numbers)])
-    if (summary === null || versions === null) throw new ApiError(404, 'NO_SUCH_SUBJECT', `there is no subject ${subject}`)
+    if (summary === null || versions === null) throw new ApiError(404, 'NO_SUCH_SUBJECT', `subject ${subject} does not exist`)
     return {
       ...summary,
       versions: versions.toSorted((a, b) => a - b),
@@ -73,7 +73,7 @@ export const schemaOperations: Operations<keyof typeof schemaRoutes, BrokerConte
 
   async 'POST /schemas/:schema/encodings'({ schema: key, ...request }, context) {
     return await context.decoding.thread.run('encode', await sourceOf(context, key), request).catch((error: unknown) => {
-      throw isOutOfMemory(error) ? new ApiError(413, 'MESSAGE_TOO_LARGE', 'encoding these texts needs too much memory') : error
+      throw isOutOfMemory(error) ? new ApiError(413, 'MESSAGE_TOO_LARGE', 'encoding these JSON values requires too much memory') : error
     })
   },
 
@@ -115,7 +115,7 @@ async function schemaOf(parts: AdminParts, key: string): Promise<StoredSchema> {
 
 async function versionOf(parts: AdminParts, subject: string, version: number): Promise<StoredSchema> {
   const found = await read(parts, `${pathOf(subject)}/versions/${version}?deleted=true`, storedSchema)
-  if (found === null) throw new ApiError(404, 'NO_SUCH_VERSION', `the subject ${subject} has no version ${version}`)
+  if (found === null) throw new ApiError(404, 'NO_SUCH_VERSION', `subject ${subject} has no version ${version}`)
   return found
 }
 
@@ -140,5 +140,5 @@ function pathOf(subject: string): string {
 }
 
 function noSchema(key: string): ApiError {
-  return new ApiError(404, 'NO_SUCH_SCHEMA', `the registry has no schema ${key}`)
+  return new ApiError(404, 'NO_SUCH_SCHEMA', `schema ${key} was not found in the registry`)
 }

@@ -18,7 +18,7 @@ import { ruleOf } from './rules.ts'
 import { FULL_STORE_ADVICE } from '../../../metadata/change.ts'
 
 /** Not a constant: the stack of an error that lasts would keep the broker whose request has loaded this module. */
-const stoppingError = (): ApiError => new ApiError(503, 'NOT_READY', 'the broker is stopping', 'Ask another broker.')
+const stoppingError = (): ApiError => new ApiError(503, 'NOT_READY', 'the broker is stopping', 'Send the request to another broker.')
 
 export function apiRoutes(parts: AdminParts): Routes {
   let document: Promise<string> | null = null
@@ -42,8 +42,8 @@ export function apiRoutes(parts: AdminParts): Routes {
     all: [described, ...operations],
     unmatched: (method, path, methods) =>
       methods.length === 0
-        ? new ApiError(404, 'NO_SUCH_ROUTE', `no such path: /api/v1${path.slice(0, 300)}`, '/api/v1/openapi.json has all paths.')
-        : new ApiError(405, 'METHOD_NOT_ALLOWED', `this path has no ${method}`, `Use ${methods.join(' or ')}.`),
+        ? new ApiError(404, 'NO_SUCH_ROUTE', `no such path: /api/v1${path.slice(0, 300)}`, 'See /api/v1/openapi.json for all paths.')
+        : new ApiError(405, 'METHOD_NOT_ALLOWED', `this path does not support ${method}`, `Use ${methods.join(' or ')}.`),
     refusalOf: error => apiErrorOf(error, parts.stopping),
   }
 }
@@ -86,12 +86,12 @@ function apiErrorOf(error: unknown, stopping: AbortSignal): ApiError {
 function inputOf({ input: { shape } }: Route, { parameters, query, body }: Call): object {
   const fields = new Map<string, unknown>()
   if (body !== undefined) {
-    if (query.size > 0) throw invalid('this route takes its input from the body, not from the query')
+    if (query.size > 0) throw invalid('this route takes its input from the request body, not from the query string')
     if (typeof body !== 'object' || body === null || Array.isArray(body)) throw invalid('the body must be a JSON object')
     for (const [name, value] of Object.entries(body)) fields.set(name, value)
   }
   for (const [name, text] of query) {
-    if (fields.has(name)) throw invalid(`${name.slice(0, 100)}: is given twice`)
+    if (fields.has(name)) throw invalid(`${name.slice(0, 100)}: specified more than once`)
     fields.set(name, Object.hasOwn(shape, name) ? typed(text, shape[name] as z.ZodType) : text)
   }
   for (const [name, text] of Object.entries(parameters)) {
@@ -99,7 +99,7 @@ function inputOf({ input: { shape } }: Route, { parameters, query, body }: Call)
     const value = (shape[name] as z.ZodType).type === 'number' ? typed(text, shape[name] as z.ZodType) : text
     if (!fields.has(name)) fields.set(name, value)
     // `-` stands in the path for a name that a URL cannot have, such as `..`.
-    else if (value !== '-' && value !== fields.get(name)) throw invalid(`${name}: differs from the path`)
+    else if (value !== '-' && value !== fields.get(name)) throw invalid(`${name}: does not match the value in the path`)
   }
   return Object.fromEntries(fields)
 }

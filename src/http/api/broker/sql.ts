@@ -121,7 +121,7 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
       if (warning !== null) warnings.push(warning)
       const { state = 'running' } = topic.derivation ?? {}
       if (state !== 'running')
-        warnings.push(`The derived topic ${topic.name} is ${state}, and may lack rows. See bayou derive status ${topic.name}`)
+        warnings.push(`The derived topic ${topic.name} is ${state}, so rows may be missing. See bayou derive status ${topic.name}`)
       if (!isAttached(topic) && !broker.config['table.flush.on.read'])
         warnings.push(`The newest records of ${topic.name} may be missing, because table.flush.on.read is false.`)
       const read = await openEarly(topic, signal)
@@ -160,11 +160,15 @@ export async function findTopic(name: string, operation: 'DESCRIBE' | 'READ', { 
     throw new ApiError(
       404,
       'UNKNOWN_TOPIC_OR_PARTITION',
-      `topic ${name.slice(0, 300)}: it does not exist`,
-      'Tables are topics. A name with a dash needs double quotes: "page-views".',
+      `topic ${name.slice(0, 300)}: does not exist`,
+      'Table names are topic names. Put double quotes around a name that contains a dash: "page-views".',
     )
   if (other !== undefined)
-    throw new SqlError('invalid', `${name} may be the topic ${topic.name} or ${other.name}`, 'Write it in its letter case.')
+    throw new SqlError(
+      'invalid',
+      `${name} is ambiguous: it matches the topics ${topic.name} and ${other.name}`,
+      'Use the exact case of the topic name.',
+    )
   caller.require(onTopic(operation, topic.name), 'a query')
   return topic
 }
@@ -190,7 +194,7 @@ function noTable({ name }: TopicRecord): DeltaError {
 /** Returns a warning if the table has rows from before the topic's first record. Only a user who could attach them may read them. */
 function checkEarlierRows(topic: TopicRecord, { caller }: BrokerContext): string | null {
   if (!isAttached(topic) || (attachConfigOf(topic.configs).fromVersion ?? 0) === 0) return null
-  const reason = `SQL reads the whole table of ${topic.name}, also its rows from before bayou.attach.from`
+  const reason = `SQL reads the whole table of ${topic.name}, including rows from before bayou.attach.from`
   caller.require(onCluster('ALTER'), `${reason}, which`)
   return `${reason}.`
 }

@@ -111,7 +111,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
   }),
 
   'GET /topics/:topic/table/offsets': withTopic(async ({ version, time }, record, { parts }) => {
-    if (version !== undefined && time !== undefined) throw invalid('give at most one of version and time')
+    if (version !== undefined && time !== undefined) throw invalid('specify at most one of "version" and "time"')
     const versions = await versionsOf(record, parts)
     const answer = await (time === undefined ? atVersion(versions, version ?? versions.newest) : atTime(versions, String(timeOf(time))))
     const found = bodyOf(answer) as VersionOffsets
@@ -143,7 +143,7 @@ export function withTopic<In extends { readonly topic: string }, Out>(
 }
 
 function gone(topic: string): ApiError {
-  return failure(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, 'it does not exist')
+  return failure(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, 'does not exist')
 }
 
 export async function openTable(record: TopicRecord, { tables }: AdminParts): Promise<OpenTable> {
@@ -185,7 +185,14 @@ async function flushesOf(record: TopicRecord, parts: AdminParts): Promise<TableS
   const reports = await Promise.all(
     Array.from(leaders.values(), async leader => (leader === undefined ? null : await askBroker(parts, leader, 'flushes', record.name))),
   )
-  const unknown = { location: '', version: null, flushIntervalMs: 0, unflushedRecords: 0, lagMs: 0, trouble: 'its leader does not answer' }
+  const unknown = {
+    location: '',
+    version: null,
+    flushIntervalMs: 0,
+    unflushedRecords: 0,
+    lagMs: 0,
+    trouble: "the topic's leader is not responding",
+  }
   return reports.map((report): TableStatus => report ?? unknown).reduce(joinedStatus)
 }
 

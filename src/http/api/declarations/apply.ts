@@ -103,7 +103,7 @@ async function applyStep({ plan, difference }: Step): Promise<void> {
 /** Rethrows an unexpected error. */
 function problemOf(error: unknown): string {
   if (error instanceof InvalidEntry || error instanceof Refusal) return error.message
-  if (error instanceof StoreError) return `The store has failed (${error.kind}). Try again.`
+  if (error instanceof StoreError) return `An object store request failed (${error.kind}). Try again.`
   const known = apiErrorOf(error)
   if (!(known instanceof ApiError)) throw error
   return known.hint === undefined ? known.message : `${known.message.replace(/\.$/, '')}. ${known.hint}`

@@ -20,12 +20,12 @@ import { planTopic, toCreate } from './topics.ts'
 
 export async function planDerived(declaration: DerivedDeclaration, context: PlanContext): Promise<Plan | null> {
   const { name } = declaration
-  context.caller.require(onTopic('DESCRIBE_CONFIGS', name), 'a declaration')
+  context.caller.require(onTopic('DESCRIBE_CONFIGS', name), 'applying a declaration')
   const topic = context.parts.broker.topics.byName(name)
   if (topic === null) return await planNew(declaration, context)
   if (topic.derivation === undefined)
     throw conflict(
-      `${name} is an ordinary topic. If it is unused, run "bayou topics delete ${name} --purge". Otherwise declare another name.`,
+      `${name} already exists as a regular topic. If it is unused, run "bayou topics delete ${name} --purge". Otherwise, declare the derived topic under another name.`,
     )
   return await planChange(declaration, topic, topic.derivation, context)
 }
@@ -34,7 +34,7 @@ async function planNew(declaration: DerivedDeclaration, context: PlanContext): P
   const { name, sql, from, onError, skipFiltered, configs } = declaration
   const partitions = declaration.partitions ?? undefined
   const owner = context.asOwner(declaration.owner)
-  owner.caller.require(toCreate(name, owner.caller), 'its owner')
+  owner.caller.require(toCreate(name, owner.caller), "the derived topic's owner")
   requireWrites(name, owner)
   const problems = await applyDeclaration(declaration, context.parts.broker, { validateOnly: true })
   if (problems.length > 0) throw conflict(problems.join(' '))
@@ -58,7 +58,9 @@ async function planChange(
   // A derived topic appends the hints for its query's types to the given ones. Setting the config would remove those.
   const { [HINTS]: hints = '', ...configs } = declaration.configs
   if (hints !== '' && !`${topic.configs[HINTS]},`.startsWith(`${hints},`))
-    throw conflict(`Its ${HINTS} also holds the types of its query. Put the declared hints first in it with bayou topics alter.`)
+    throw conflict(
+      `The topic's ${HINTS} config also contains the column types of its query. Use bayou topics alter to put the declared hints at the start of that config.`,
+    )
   const ofTopic = await planTopic({ ...declaration, configs }, context)
   const setsQuery = sql !== current.sql.trim() || skipFiltered !== skipped
   const ownerName = declaration.owner ?? context.defaultOwner ?? successorOf(topic, current, context)
@@ -68,7 +70,8 @@ async function planChange(
   context.caller.require(onTopic('ALTER_CONFIGS', name), 'this change')
   const owner = context.asOwner(declaration.owner)
   if (setsOwner) requireWrites(name, owner)
-  if (setsOwner && !setsQuery) for (const source of sourcesOf(current, context)) owner.caller.require(onTopic('READ', source), 'its owner')
+  if (setsOwner && !setsQuery)
+    for (const source of sourcesOf(current, context)) owner.caller.require(onTopic('READ', source), "the derived topic's owner")
   const fields = [
     ['sql', current.sql.trim(), sql],
     ['owner', current.owner, setsOwner ? owner.caller.principal.name : current.owner],
@@ -126,7 +129,7 @@ async function tryQuery(
       const subject = owner.parts.broker.topics.byName(source)?.configs['bayou.value.subject'] || `${source}-value`
       return pending.topic.has(source) || pending.derived.has(source) || pending.schema.has(subject)
     })
-  if (awaited !== undefined) return [`The fields of the query are checked only after ${awaited} is applied.`]
+  if (awaited !== undefined) return [`The query's fields cannot be checked until ${awaited} is applied.`]
   return await run('POST /derived-topic-trials', { sql, ...options, limit: 1 }, owner)
 }
 

@@ -13,10 +13,10 @@ export const declarationOperations: Operations<keyof typeof declarationRoutes, B
   async 'POST /declarations'({ text, dryRun }, context) {
     const { caller, parts, clock } = context
     const read = await readDeclarations({ text, config: parts.broker.config }, clock)
-    if ('problem' in read) throw invalid(read.problem, 'docs/DECLARATIONS.md describes the file.')
+    if ('problem' in read) throw invalid(read.problem, 'See docs/DECLARATIONS.md for the file format.')
     const asOwner = (owner = caller.principal.name): BrokerContext => {
       if (owner === caller.principal.name) return context
-      throw new ApiError(403, 'POLICY_VIOLATION', `Its owner is ${owner}, and only that user can apply it.`)
+      throw new ApiError(403, 'POLICY_VIOLATION', `The declared owner is ${owner}, and only that user can apply this declaration.`)
     }
     await parts.broker.leaders.refresh('declarations')
     const entries = entriesOf(read)

@@ -84,7 +84,7 @@ export class Reconciler {
       // Topics have log messages of their own.
       if (isApplied && kind !== 'topic') log.info({ kind, subject, warnings }, 'a declaration is applied')
       if (problem === null) continue
-      const reason = `line ${line}${isInvalid ? ', which holds up the whole file' : ''}: ${problem}`
+      const reason = `line ${line}${isInvalid ? ', which blocks the whole file' : ''}: ${problem}`
       const { since = env.clock.now(), failures = 0, reason: logged } = earlier.get(entry) ?? {}
       if (reason !== logged) {
         if (kind === 'topic') log.error({ topic: subject, reason }, 'a topic differs from its declaration')
@@ -96,7 +96,8 @@ export class Reconciler {
 
   #defaultOwner(): string {
     const owner = unrestrictedUser(this.#parts)
-    if (owner === null) throw new ApiError(403, 'POLICY_VIOLATION', 'It needs an owner, because there is no super user.')
+    if (owner === null)
+      throw new ApiError(403, 'POLICY_VIOLATION', 'The declaration must specify an owner, because no super user is configured.')
     return owner.name
   }
 }

@@ -22,10 +22,10 @@ export async function planSchema(declaration: SchemaDeclaration, context: PlanCo
 async function plan(declaration: SchemaDeclaration, context: PlanContext): Promise<Plan | null> {
   const { caller, parts, pending } = context
   const { subject, type, schema: text, references, compatibility } = declaration
-  caller.require(onSubject('read', subject), 'a declaration')
+  caller.require(onSubject('read', subject), 'applying a declaration')
   const registry = await parts.broker.schemas.builtIn()
   if (registry === null)
-    throw new Refusal('not-permitted', 'Schemas cannot be declared, because schema.registry.url names another registry.')
+    throw new Refusal('not-permitted', 'Schemas cannot be declared, because schema.registry.url points to an external registry.')
   const state = await registry.log.current()
   await requireReferences(caller, references, async ({ subject: other, version }) => {
     return (version === -1 ? state.find(other, 'latest') : state.find(other, version, true))?.schema.references ?? []
@@ -37,8 +37,8 @@ async function plan(declaration: SchemaDeclaration, context: PlanContext): Promi
   const later = state.versionsOf(subject).flatMap(({ version }) => (known !== null && version > known ? version : []))
   if (later.length > 0) {
     const requests = later.map(version => `DELETE /subjects/${encodeURIComponent(subject)}/versions/${version}`)
-    const advice = `To go back, send the schema registry ${requests.slice(-REQUESTS_MAX).join(', ')}${later.length > REQUESTS_MAX ? ', and so on' : ''}`
-    context.note(`This schema is version ${known} of ${subject}, and version ${later.at(-1)} stays the latest. ${advice}`)
+    const advice = `To roll back, send these requests to the schema registry: ${requests.slice(-REQUESTS_MAX).join(', ')}${later.length > REQUESTS_MAX ? ', and so on' : ''}`
+    context.note(`This schema is version ${known} of ${subject}, but version ${later.at(-1)} remains the latest. ${advice}`)
   }
   const level = state.configs.get(subject)?.level
   const setsLevel = compatibility !== undefined && compatibility !== level
@@ -46,10 +46,10 @@ async function plan(declaration: SchemaDeclaration, context: PlanContext): Promi
 
   const needs = [...(setsLevel ? [onSubject('administer', subject)] : []), ...(registers ? [onSubject('register', subject)] : [])]
   for (const need of needs) caller.require(need, 'this change')
-  if (state.modeOf(subject) !== 'READWRITE') throw new Refusal('not-permitted', `The subject is in the mode ${state.modeOf(subject)}.`)
+  if (state.modeOf(subject) !== 'READWRITE') throw new Refusal('not-permitted', `The subject is in ${state.modeOf(subject)} mode.`)
   const verdict = registers && awaited === undefined ? await registry.check(subject, submission, undefined, compatibility) : null
   if (verdict !== null && verdict.problems.length > 0)
-    throw new Refusal('incompatible', `It is incompatible: ${verdict.problems.join('; ')}`)
+    throw new Refusal('incompatible', `The schema is incompatible: ${verdict.problems.join('; ')}`)
   const latest = state.find(subject, 'latest')?.version
   return {
     isNew: latest === undefined,
@@ -57,7 +57,7 @@ async function plan(declaration: SchemaDeclaration, context: PlanContext): Promi
       ...(setsLevel ? [changeText('compatibility', level, compatibility)] : []),
       ...(registers ? [changeText('version', latest, (state.find(subject, 'latest', true)?.version ?? 0) + 1)] : []),
     ],
-    warnings: awaited === undefined ? (verdict?.warnings ?? []) : [`The schema is checked only after ${awaited.subject} is applied.`],
+    warnings: awaited === undefined ? (verdict?.warnings ?? []) : [`The schema cannot be checked until ${awaited.subject} is applied.`],
     async apply() {
       for (const need of needs) caller.noteChange(need)
       if (setsLevel) await registry.log.write(current => configChange(current, subject, { level: compatibility }))

@@ -16,7 +16,7 @@ const ACLS_PER_REQUEST = 1000
 
 export async function planQuota({ entity, limits }: QuotaAlteration, context: BrokerContext): Promise<Plan | null> {
   const { caller, parts } = context
-  caller.require(onCluster('DESCRIBE_CONFIGS'), 'a declared quota')
+  caller.require(onCluster('DESCRIBE_CONFIGS'), 'declaring a quota')
   const current = new Map(Object.entries(parts.broker.quotaStore.all().get(entityText(entity)) ?? {}))
   const changed = [...limits].filter(([key, value]) => (current.get(key) ?? null) !== value)
   if (changed.length === 0) return null
@@ -37,7 +37,7 @@ export async function planAcls(acls: readonly Acl[], context: BrokerContext): Pr
   const missing = new Map<string, Acl>()
   const timeSlice = new TimeSlice(clock)
   for (const acl of acls) {
-    if (!canMatch(acl.host)) throw new InvalidEntry(`The host ${acl.host} is neither *, an IP address nor a network.`)
+    if (!canMatch(acl.host)) throw new InvalidEntry(`The host ${acl.host} must be *, an IP address or a CIDR range.`)
     if (!parts.broker.acls.has(acl)) missing.set(aclText(acl), acl)
     if (timeSlice.isOver) await timeSlice.next()
   }

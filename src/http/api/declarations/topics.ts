@@ -16,7 +16,7 @@ import type { Plan, PlanContext } from './plan.ts'
 
 export async function planTopic(declaration: TopicDeclaration, { caller, parts: { broker }, note }: PlanContext): Promise<Plan | null> {
   const { name } = declaration
-  caller.require(onTopic('DESCRIBE_CONFIGS', name), 'a declaration')
+  caller.require(onTopic('DESCRIBE_CONFIGS', name), 'applying a declaration')
   const topic = broker.topics.byName(name)
   const partitions = declaration.partitions ?? topic?.partitions ?? broker.config['num.partitions']
   const added = partitions - (topic?.partitions ?? 0)
@@ -48,7 +48,8 @@ export async function planTopic(declaration: TopicDeclaration, { caller, parts: 
     async apply() {
       if (isUser) {
         // The rights were checked for the difference to that state.
-        if (broker.topics.byName(name) !== topic) throw new ApiError(409, 'NOT_AS_DECLARED', 'It was changed meanwhile.', 'Try again.')
+        if (broker.topics.byName(name) !== topic)
+          throw new ApiError(409, 'NOT_AS_DECLARED', 'The topic was modified concurrently.', 'Try again.')
         if (added > 0 && !broker.quotas.mutations(caller, true).take(added))
           throw failure(KafkaError.THROTTLING_QUOTA_EXCEEDED, `topic ${name}`)
         for (const need of needs) caller.noteChange(need.operation === 'CREATE' ? onTopic('CREATE', name) : need)

@@ -25,9 +25,9 @@ export async function unlistedAcls({ acls, listsAcls, topics, derived }: Declara
   }
   const notes = unlisted
     .slice(0, NAMED_MAX)
-    .map(acl => `The ACL ${aclText(acl)} is not in the file, and stays. To remove it: ${removalOf(acl)}`)
+    .map(acl => `The ACL ${aclText(acl)} is not in the file and was left in place. To remove it: ${removalOf(acl)}`)
   const more = unlisted.length - notes.length
-  return more === 0 ? notes : [...notes, `${more} more ACLs are not in the file, and stay. To see all: bayou acls list`]
+  return more === 0 ? notes : [...notes, `${more} more ACLs are not in the file and were left in place. To list them all: bayou acls list`]
 }
 
 function removalOf({ type, pattern, name, permission, operation, host, principal }: Acl): string {

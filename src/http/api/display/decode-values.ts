@@ -94,8 +94,10 @@ export function decodeValues(values: readonly Encoded[], { truncate = Infinity, 
 }
 
 function reasonOf(error: unknown): string {
-  if (error === malformed) return 'the bytes do not fit the schema'
-  return error === overLimit || error instanceof RangeError ? 'it has too many items or levels' : (error as Error).message
+  if (error === malformed) return 'the bytes do not match the schema'
+  return error === overLimit || error instanceof RangeError
+    ? 'the data has too many items or is nested too deeply'
+    : (error as Error).message
 }
 
 const cache = new Map<string, Printer>()
@@ -136,7 +138,7 @@ function printerOf(source: SchemaSource): Printer {
     const named = end < 0 ? undefined : messageAt(schema, path)
     // The serializer of kafkajs writes no indexes.
     const type = named ?? (message === null ? messageAt(schema, []) : messageNamed(schema, message))
-    if (type === undefined) throw new Error(`the schema has no message${message === null ? '' : ` ${message}`}`)
+    if (type === undefined) throw new Error(`the schema has no message type${message === null ? '' : ` ${message}`}`)
     printProtobufValue(type, schema.registry, named !== undefined && indexes === 'prefix' ? bytes.subarray(end) : bytes, output)
   }
 }
@@ -150,7 +152,7 @@ function oneLineOf(bytes: Buffer): string {
   try {
     parseMessage(text)
   } catch {
-    throw new Error('the bytes are not JSON')
+    throw new Error('the bytes are not valid JSON')
   }
   return replaceNonFinite(text, name => `"${name}"`).replaceAll(/[\r\n][ \t\r\n]*/g, '')
 }

@@ -39,8 +39,8 @@ export function encodeValues(schema: ResolvedSchema, request: EncodeRequest): Ou
 }
 
 function reasonOf({ name, message }: Error): string {
-  if (name === 'RangeError') return 'it is nested too deeply'
-  return (name === 'SyntaxError' ? `it is not JSON (${message})` : message).slice(0, ERROR_LENGTH_MAX)
+  if (name === 'RangeError') return 'the input is nested too deeply'
+  return (name === 'SyntaxError' ? `the input is not valid JSON (${message})` : message).slice(0, ERROR_LENGTH_MAX)
 }
 
 function prefixOf({ id, guid }: ResolvedSchema): Buffer {
@@ -63,7 +63,7 @@ function encoderOf(source: SchemaSource, { message, withId }: EncodeRequest): (t
   }
   const schema = loadProto(source)
   const type = message === null ? messageAt(schema, []) : messageNamed(schema, message)
-  if (type === undefined) throw new Error(`the schema has no message${message === null ? '' : ` ${message}`}`)
+  if (type === undefined) throw new Error(`the schema has no message type${message === null ? '' : ` ${message}`}`)
   const indexes = withId ? [indexesOf(type, schema)] : []
   return text => [...indexes, protobufOf(type, schema, parseExact(text))]
 }

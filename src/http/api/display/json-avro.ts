@@ -26,7 +26,7 @@ export function avroOf(root: AvroType, json: unknown): Uint8Array {
   if (bare !== null) return bare
   const writer = new AvroWriter()
   const misfit = writer.value(root, json)
-  if (misfit !== null) throw new Error(`${misfit.path.join('.') || 'it'} ${misfit.problem}`)
+  if (misfit !== null) throw new Error(`${misfit.path.join('.') || 'the input'} ${misfit.problem}`)
   return writer.out.bytes.subarray(0, writer.out.used)
 }
 
@@ -36,7 +36,7 @@ class AvroWriter {
   #isDefault = false
 
   value(type: AvroType, json: unknown): Misfit | null {
-    if (this.out.used > BYTES_MAX) throw new Error('it would have more than 16 MiB')
+    if (this.out.used > BYTES_MAX) throw new Error('the encoded data would exceed 16 MiB')
     if (type.kind === 'union') return this.#union(type.branches, json)
     if (type.kind === 'array' && Array.isArray(json)) return this.#items(type.element, [...json.entries()])
     const members = membersOf(json)
@@ -47,7 +47,7 @@ class AvroWriter {
 
   #record({ fields }: AvroRecord, members: ReadonlyMap<string, unknown>): Misfit | null {
     const unknown = members.keys().find(name => !fields.has(name))
-    if (unknown !== undefined && !this.#isDefault) return { path: [unknown], problem: 'is no field of the schema' }
+    if (unknown !== undefined && !this.#isDefault) return { path: [unknown], problem: 'is not a field in the schema' }
     for (const { name, type, json } of fields.values()) {
       if (members.has(name)) {
         const misfit = this.value(type, members.get(name))

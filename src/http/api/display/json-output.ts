@@ -17,7 +17,7 @@ export class JsonOutput {
 
   add(text: string): void {
     this.length += text.length
-    if (this.length > LENGTH_MAX) throw new Error('it would be more than 16 MiB of JSON')
+    if (this.length > LENGTH_MAX) throw new Error('the decoded JSON would exceed 16 MiB')
     if (this.#pieces.push(text) < PIECES_MAX) return
     this.#joined = this.text
     this.#pieces = []

@@ -20,7 +20,8 @@ export function indexesOf({ typeName }: DescMessage, { file }: ProtoSchema): Uin
   const prefix = file.package === '' ? '' : `${file.package}.`
   for (const name of typeName.slice(prefix.length).split('.')) {
     const index = declared.findIndex(message => message.name === name)
-    if (index < 0 || !typeName.startsWith(prefix)) throw new Error(`the schema only imports the message ${typeName}`)
+    if (index < 0 || !typeName.startsWith(prefix))
+      throw new Error(`the message type ${typeName} is imported by the schema, not defined in it`)
     indexes.push(index)
     declared = declared[index]!.nestedType
   }

@@ -114,7 +114,9 @@ export class RecordDecoder {
         }
       }
       for (const { part, attempts } of waiting)
-        this.#set(part, attempts[0]!.source, null, { error: 'the records before it were too much work; ask for fewer at a time' })
+        this.#set(part, attempts[0]!.source, null, {
+          error: 'earlier records used up the decoding limit for this request; request fewer records at a time',
+        })
     }
     return hits
   }
@@ -146,11 +148,11 @@ export class RecordDecoder {
       const ofSubject = !hasSubject ? -1 : isFirst ? 0 : attempts.length - 1
       if (attempts.length > 0 && bytes !== null) return [{ part, bytes, attempts, ofSubject }]
       const failure = named ?? fallback
-      if (attempts.length > 0) this.#set(part, attempts[0]!.source, null, { error: 'it has more than 8 MiB' })
+      if (attempts.length > 0) this.#set(part, attempts[0]!.source, null, { error: 'the data exceeds 8 MiB' })
       else if (failure !== null && 'error' in failure) this.#set(part, null, name === null ? subject : null, failure)
       // Schema id 0 is not reported as missing: every small 8-byte integer begins with five zero bytes, like a value with that schema id.
       else if (name !== null && name.key !== '0')
-        part.record[fields[side]] = decodedOf(name, null, null, { error: 'the registry has no such schema' })
+        part.record[fields[side]] = decodedOf(name, null, null, { error: 'the schema was not found in the registry' })
       return []
     })
   }
@@ -178,7 +180,7 @@ export class RecordDecoder {
     }
     const { schema } = this.#subject
     const found = schema === null ? null : (await this.#finders.subject.findAll([schema])).get(schema)!
-    return found ?? { error: 'the subject has no version, or the registry does not answer' }
+    return found ?? { error: 'the subject has no versions, or the registry is not responding' }
   }
 
   async #run(job: readonly Prepared[], options: DecodeOptions): Promise<Decodings> {
@@ -193,7 +195,7 @@ export class RecordDecoder {
       return await this.#decoding.thread.run('decode', values, options)
     } catch (error) {
       if (!isOutOfMemory(error)) throw error
-      return { outcomes: job.map(() => ({ error: 'it or a record near it needs too much memory' })), work: Infinity }
+      return { outcomes: job.map(() => ({ error: 'decoding this record or a nearby one requires too much memory' })), work: Infinity }
     }
   }
 

@@ -66,7 +66,8 @@ export class SchemaFinder {
 
   #noteMiss(key: string): void {
     if (this.#unknown.size === 0) this.#missedMs = this.#clock.monotonic()
-    if (this.#unknown.add(key).size >= MISSES_MAX) this.#pause = { error: `the id was not looked up, after ${MISSES_MAX} unknown ones` }
+    if (this.#unknown.add(key).size >= MISSES_MAX)
+      this.#pause = { error: `the schema id was not looked up, because lookups are paused after ${MISSES_MAX} unknown ids` }
   }
 
   #keep(key: string, schema: ResolvedSchema): void {

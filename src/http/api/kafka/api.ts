@@ -34,7 +34,7 @@ export const kafkaOperations = {
  */
 export function kafkaApi(connect: (signal: AbortSignal) => Promise<KafkaCalls>, env: Env, decoding: Decoding | null = null): Api {
   const start = async (key: RouteKey, input: unknown, signal: AbortSignal): Promise<unknown> => {
-    if (!(key in kafkaOperations)) throw new ApiError(501, 'NEEDS_HTTP', `${key} is only served on the HTTP port of a broker`)
+    if (!(key in kafkaOperations)) throw new ApiError(501, 'NEEDS_HTTP', `${key} is only available on a broker's HTTP port`)
     const checked = await checkedInput(key, input, env.clock)
     const context: Context = {
       kafka: await connect(signal),

@@ -76,7 +76,7 @@ async function existing(context: Context, id: string): Promise<DescribedGroup> {
 }
 
 function missing(id: string, hint?: string): Error {
-  return new ApiError(404, 'GROUP_ID_NOT_FOUND', `group ${id}: it does not exist`, hint)
+  return new ApiError(404, 'GROUP_ID_NOT_FOUND', `group ${id}: does not exist`, hint)
 }
 
 /** Sets or previews the offsets of a group. If a topic is named, the group need not exist yet. */
@@ -84,9 +84,9 @@ async function resetOffsets(
   { group: id, topic, partitions: wanted, to, preview }: Checked<Reset>,
   context: Context,
 ): Promise<Output<Reset>> {
-  if (topic === undefined && wanted !== undefined) throw invalid('partitions: needs a topic')
+  if (topic === undefined && wanted !== undefined) throw invalid('partitions: a topic must also be specified')
   const group = await findGroup(context, id)
-  if (group === undefined && topic === undefined) throw missing(id, 'Name a topic to create the group.')
+  if (group === undefined && topic === undefined) throw missing(id, 'Specify a topic to create the group.')
   const committed = (await offsetsOfGroups(context, group === undefined ? [] : [group])).get(id) ?? []
   const topics =
     topic === undefined
@@ -96,7 +96,7 @@ async function resetOffsets(
         )
       : [await topicOf(context, topic)]
   const places = topics.toSorted((a, b) => compareText(a.name!, b.name!)).flatMap(metadata => placesOf(metadata, wanted))
-  if (places.length === 0) throw invalid(`group ${id} has no offsets`, 'Name a topic.')
+  if (places.length === 0) throw invalid(`group ${id} has no committed offsets`, 'Specify a topic.')
   const atTime = typeof to === 'object' && 'time' in to ? await offsetsAt(context, places, timeOf(to.time)) : []
   const bounds = await boundsOf(context, places)
   const current = new Map(committed.map(offset => [keyOf(offset), offset.offset]))
@@ -113,7 +113,11 @@ function targetOf(to: Checked<Reset>['to'], from: number | null, atTime: number,
   if (typeof to === 'string') return to === 'earliest' ? 0 : Infinity
   if ('offset' in to) return to.offset
   if ('time' in to) return atTime === -1 ? Infinity : atTime
-  if (from === null) throw invalid(`partition ${partition} of ${topic} has no offset to shift`, 'Name the partitions that have one.')
+  if (from === null)
+    throw invalid(
+      `partition ${partition} of ${topic} has no committed offset to shift`,
+      'Specify only partitions that have a committed offset.',
+    )
   return from + to.shift
 }
 
@@ -130,7 +134,8 @@ async function commit(context: Context, groupId: string, isShare: boolean, targe
   const response = await ask(context, OffsetCommit, 9, { groupId, memberId: '', topics })
   for (const result of response.topics.flatMap(({ partitions }) => partitions)) {
     // A group that has members refuses the commit of a non-member with this error.
-    if (result.errorCode === KafkaError.UNKNOWN_MEMBER_ID) throw failure(KafkaError.NON_EMPTY_GROUP, subject, 'it has members')
+    if (result.errorCode === KafkaError.UNKNOWN_MEMBER_ID)
+      throw failure(KafkaError.NON_EMPTY_GROUP, subject, 'the group has active members')
     check(result, subject)
   }
 }

@@ -55,7 +55,7 @@ export async function knownTopics(context: Context, names: Iterable<string>): Pr
 
 export async function topicOf(context: Context, name: string, mayCreate = false): Promise<TopicMetadata> {
   const topic = (await metadataOf(context, [name], mayCreate)).topics[0]!
-  if (topic.errorCode === KafkaError.UNKNOWN_TOPIC_OR_PARTITION) throw failure(topic.errorCode, `topic ${name}`, 'it does not exist')
+  if (topic.errorCode === KafkaError.UNKNOWN_TOPIC_OR_PARTITION) throw failure(topic.errorCode, `topic ${name}`, 'does not exist')
   check(topic, `topic ${name}`)
   return topic
 }
@@ -67,7 +67,7 @@ export function placesOf({ name, partitions }: TopicMetadata, wanted?: readonly 
     throw failure(
       KafkaError.UNKNOWN_TOPIC_OR_PARTITION,
       `topic ${name}`,
-      `it has no partition ${missing}; the last one is ${partitions.length - 1}`,
+      `partition ${missing} does not exist; the highest partition is ${partitions.length - 1}`,
     )
   return Array.from(wanted === undefined ? partitions.keys() : new Set(wanted), partition => ({ topic: name!, partition }))
 }

@@ -26,7 +26,7 @@ export async function positionsOf(
 ): Promise<Position[]> {
   const { topic, partition, from, offset, time, cursor } = input
   if ([from, offset, time, cursor].filter(start => start !== undefined).length > 1)
-    throw invalid('give at most one of from, offset, time and cursor')
+    throw invalid('specify at most one of "from", "offset", "time" and "cursor"')
   const { isCommitted } = scanOptions(input)
   const places = placesOf(await topicOf(context, topic), partition === undefined ? undefined : [partition])
   const atTime = time === undefined ? null : await offsetsAt(context, places, timeOf(time), { isCommitted, of })
@@ -61,9 +61,9 @@ export async function positionsToEnd(
   const cut = positions.map((one, index) => ({ ...one, left: (highWatermarks[index] ?? 0) - one.end })).filter(({ left }) => left > 0)
   const [first] = cut
   if (first === undefined) return { positions }
-  const where = `offset ${first.end} of partition ${first.partition}${cut.length > 1 ? `, and in ${cut.length} partitions in all` : ''}`
+  const where = `offset ${first.end} of partition ${first.partition}${cut.length > 1 ? ` (${cut.length} partitions are affected)` : ''}`
   const count = cut.reduce((sum, { left }) => sum + left, 0)
-  const warning = `An open transaction holds back the records of ${topic} from ${where}. Offsets left out: ${count}. See bayou transactions list`
+  const warning = `An open transaction is blocking records in ${topic}, starting at ${where}. Offsets omitted: ${count}. See bayou transactions list`
   return { positions, warning }
 }
 

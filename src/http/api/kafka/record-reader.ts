@@ -33,7 +33,7 @@ export async function readerOf({ topic, truncate, decode }: Reading, context: Co
 }
 
 async function decoderOf(topic: string, { decoding, clock }: Context): Promise<RecordDecoder> {
-  if (decoding === null) throw new ApiError(501, 'NEEDS_HTTP', 'decoding needs the HTTP port of a broker')
+  if (decoding === null) throw new ApiError(501, 'NEEDS_HTTP', "decoding requires a connection to a broker's HTTP port")
   await loadInSlices(clock, import.meta.url, '../display/record-decoder.ts')
   const { RecordDecoder: Decoder } = await import('../display/record-decoder.ts')
   return new Decoder(decoding, clock, topic, await decoding.sources.subjectOf(topic))

@@ -211,13 +211,13 @@ export class Scan {
     const nowMs = this.#context.clock.monotonic()
     this.#stalledSinceMs = hasRecords ? null : (this.#stalledSinceMs ?? nowMs)
     if (nowMs - (this.#stalledSinceMs ?? nowMs) > TIMEOUT_MS)
-      throw failure(KafkaError.REQUEST_TIMED_OUT, `topic ${this.#options.topic}`, 'its leader returns no records')
+      throw failure(KafkaError.REQUEST_TIMED_OUT, `topic ${this.#options.topic}`, 'timed out waiting for the leader to return records')
   }
 
   async #skipDeleted(range: Range): Promise<void> {
     const { topic } = this.#options
     const [start = 0] = await offsetsAt(this.#context, [{ topic, partition: range.partition }], EARLIEST)
-    if (start <= range.from) throw failure(KafkaError.OFFSET_OUT_OF_RANGE, `topic ${topic}`, 'it was deleted and created again')
+    if (start <= range.from) throw failure(KafkaError.OFFSET_OUT_OF_RANGE, `topic ${topic}`, 'the topic was deleted and recreated')
     range.from = Math.min(start, range.to)
   }
 }

@@ -67,7 +67,7 @@ export const topicOperations: Operations<keyof typeof topicRoutes | 'GET /broker
 
   async 'POST /attachments'({ name, partitions, ...given }, context) {
     const topic = name ?? given.table.split('/').findLast(part => part !== '')
-    if (topic === undefined) throw invalid('table: must be the address of a Delta table')
+    if (topic === undefined) throw invalid('table: must be the location of a Delta table')
     const configs = Object.entries(given).flatMap(([key, value]) => (value === undefined ? [] : [[`bayou.attach.${key}`, value] as const]))
     return await createTopic({ name: topic, partitions, configs: Object.fromEntries(configs), validateOnly: false }, context)
   },
@@ -111,7 +111,7 @@ export const topicOperations: Operations<keyof typeof topicRoutes | 'GET /broker
     // Checked first, because Kafka would delete in the other partitions and report an error as well.
     const short = (await boundsOf(context, places)).findIndex(({ end }) => end < offset)
     if (short >= 0)
-      throw invalid(`before: partition ${places[short]!.partition} ends before offset ${offset}`, 'Name a partition, or use "end".')
+      throw invalid(`before: partition ${places[short]!.partition} ends before offset ${offset}`, 'Specify a partition, or use "end".')
     const partitions = []
     for (const some of inChunks(places, PARTITIONS_PER_REQUEST)) {
       const topics = byTopic(some, place => ({ partitionIndex: place.partition, offset }))

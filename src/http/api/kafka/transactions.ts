@@ -17,7 +17,12 @@ export const transactionOperations: Operations<keyof typeof transactionRoutes> =
   async 'POST /transactions/:transaction/abort'({ transaction: id }, context) {
     const [open] = await openAmong(context, [id])
     if (open === undefined)
-      throw new ApiError(404, 'NO_OPEN_TRANSACTION', `${id} has no open transaction`, 'bayou transactions list shows the open ones.')
+      throw new ApiError(
+        404,
+        'NO_OPEN_TRANSACTION',
+        `${id} has no open transaction`,
+        'Run bayou transactions list to see the open transactions.',
+      )
     // As for a new producer of the id, the coordinator aborts in all partitions, and the old producer can no longer commit.
     const request = { transactionalId: id, transactionTimeoutMs: open.timeoutMs, producerId: -1, producerEpoch: -1 }
     check(await ask(context, InitProducerId, 4, request, ENDING), `transaction ${id}`)
@@ -37,7 +42,7 @@ export async function openTransactions(context: Context, olderThanMs = -1): Prom
 
 /** `id` is null for a caller who may not see it. */
 export function transactionText({ id, ageMs }: { readonly id: string | null; readonly ageMs: number }): string {
-  return `${id === null ? 'a transaction' : `the transaction ${id}`}, open for ${Math.round(ageMs / 1000)} s`
+  return `${id === null ? 'a transaction' : `transaction ${id}`}, open for ${Math.round(ageMs / 1000)} s`
 }
 
 async function openAmong(context: Context, transactionalIds: string[]): Promise<OpenTransaction[]> {
