@@ -77,7 +77,7 @@ test('Protobuf by message indexes, by name and without either', () => {
   const event = protobuf([1, protobuf([1, 1], [2, 5])], [2, protobuf([1, 'x/Other'], [2, 'a'])], [3, protobuf([1, 2n ** 62n])])
   const expected = '{"at":"1970-01-01T00:00:01.000000005Z","what":{"type_url":"x/Other","value":"YQ=="},"size":4611686018427387904}'
   assert.deepEqual([shown(shop, avro(1, 1, event)), shown(shop, event, 'Event')], [expected, expected])
-  assert.match(shown(shop, event, 'None'), /no message None/)
+  assert.match(shown(shop, event, 'None'), /no message type None/)
 })
 
 test('JSON becomes one line with its own digits', () => {

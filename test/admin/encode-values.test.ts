@@ -98,7 +98,7 @@ test('Protobuf gets its message indexes, and keeps long numbers', () => {
   assert.equal(encoded(source, '{"orderId":"1"}').toString('hex'), '000801')
   assert.equal(shown(source, encoded(source, '{"price":2}', 'Order.Line')), '{"price":2}')
   assert.throws(() => encoded(source, '{"other":1}'), /"other" is unknown/)
-  assert.throws(() => encoded(source, '{}', 'None'), /no message None/)
+  assert.throws(() => encoded(source, '{}', 'None'), /no message type None/)
   assert.throws(() => encoded(source, '{}', 'google.protobuf.Struct'), /is imported by the schema/)
 })
 

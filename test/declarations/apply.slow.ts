@@ -90,7 +90,7 @@ test('one problem keeps the whole file from being applied', async () => {
 })
 
 test('the caller needs the right for each change, and learns nothing without one', async () => {
-  await fails(apply(shop, '', 'ann'), 1, /requires DESCRIBE permission on the cluster/)
+  await fails(apply(shop, '', 'ann'), 1, /requires DESCRIBE on the cluster/)
   await prints(apply({ acls: ['CLUSTER:LITERAL:kafka-cluster ALLOW DESCRIBE * User:ann'] }), 0)
   await writesNothing(() => prints(apply(shop, '', 'ann'), 1, /^0 applied, 4 refused, 1 unchanged/m))
   const rights = ['TOPIC:LITERAL:*', 'CLUSTER:LITERAL:kafka-cluster'].flatMap(on => [

@@ -117,15 +117,11 @@ export class Caller implements AuditedClient {
     if (this.isGranted(need)) return
     const { operation, type, name, unlessDeniedOn, subject } = need
     if (subject !== undefined)
-      throw new ApiError(
-        403,
-        'SCHEMAS_NOT_ALLOWED',
-        `User is denied: ${what} requires ${operation} permission on ${auditedResource(type, name)}.`,
-      )
+      throw new ApiError(403, 'SCHEMAS_NOT_ALLOWED', `User is denied: ${what} requires ${operation} on ${auditedResource(type, name)}.`)
     const message =
       name === undefined
-        ? `cluster: ${what} requires ${operation} permission on the cluster`
-        : `topic ${name}: ${what} requires ${operation} permission on the topic`
+        ? `cluster: ${what} requires ${operation} on the cluster`
+        : `topic ${name}: ${what} requires ${operation} on the topic`
     const denial = unlessDeniedOn === undefined ? '' : `, and no ACL that denies ${operation} on ${unlessDeniedOn}`
     throw new ApiError(403, `${type}_AUTHORIZATION_FAILED`, message + denial, 'An administrator can grant this permission with an ACL.')
   }

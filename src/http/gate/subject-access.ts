@@ -45,7 +45,7 @@ export async function requireReferences(
       throw new ApiError(
         403,
         'SCHEMAS_NOT_ALLOWED',
-        `User is denied: the reference ${via} requires DESCRIBE permission on the topic of every subject that it references, directly or indirectly.`,
+        `User is denied: the reference ${via} requires DESCRIBE on the topic of every subject that it references, directly or indirectly.`,
       )
     for (const next of await referencesOf(reference)) await visit(next, via)
   }
