@@ -1,199 +1,213 @@
-# Values of the chart. values.schema.json refuses values that are not listed here.
-# It also accepts enabled, which only serves as the condition of a dependency in another chart.
+# Default values for the Bayou chart. values.schema.json rejects values that are not listed here.
+# The one exception is enabled, which is only used as a dependency condition when this chart is a subchart.
 
 image:
-  # Where you have pushed the image, for example registry.example.com/bayou.
+  # Image repository that you pushed the image to, for example registry.example.com/bayou.
   repository: bayou
-  # If empty, the appVersion of the chart.
+  # Image tag. Defaults to the chart's appVersion.
   tag: ""
-  # Used instead of the tag, for example sha256:…
+  # Image digest, which overrides the tag, for example sha256:…
   digest: ""
-  # If empty, IfNotPresent. For bayou and localhost/bayou it is Never: these names are for images loaded on the nodes.
+  # Image pull policy. Defaults to IfNotPresent, or to Never for the repositories bayou and localhost/bayou, which are meant for images
+  # loaded directly onto the nodes.
   pullPolicy: ""
 imagePullSecrets: []
 
 nameOverride: ""
 fullnameOverride: ""
 
-# Number of brokers. More than one need store.url. A change restarts no pod.
+# Number of brokers. More than one requires store.url. Changing it does not restart existing pods.
 replicas: 1
-# Adds and removes brokers by the load of their main threads. replicas is then the least number.
+# Scales the number of brokers by the utilization of their main threads. If enabled, replicas is the minimum number of brokers.
 autoscaling:
   enabled: false
   maxReplicas: 10
-  # The share of its time for which the main thread of an average broker should work.
+  # Target utilization of the main thread, in percent, averaged over all brokers.
   busyPercent: 60
-  # The rate of bayou_main_thread_busy_seconds_total in the custom metrics API. prometheus-adapter gives it this name by default.
+  # Name of the rate of bayou_main_thread_busy_seconds_total in the custom metrics API. The default matches prometheus-adapter's default name.
   metric: bayou_main_thread_busy
-  # For helm template and Argo CD, which cannot read the number of brokers: keeps the field replicas in the StatefulSet. Kubernetes scales to
-  # one pod when the field is removed. Tell the tool to ignore the field, or each sync scales to replicas (docs/KUBERNETES.md).
+  # Keeps the replicas field in the StatefulSet when you render with helm template or Argo CD, which cannot read the current broker count.
+  # Kubernetes scales down to one pod when the field is removed. Configure the tool to ignore the field, or each sync resets the broker
+  # count to replicas (docs/KUBERNETES.md).
   keepReplicas: false
-# Parallel or OrderedReady. Kubernetes does not allow a later change. If empty, an existing release keeps its policy, and helm install chooses
-# Parallel. New releases get OrderedReady with helm template and Argo CD, and with minReadySeconds before Kubernetes 1.34.
+# Pod management policy of the StatefulSet: Parallel or OrderedReady. Kubernetes does not allow changing it later. If empty, an existing
+# release keeps its policy, and helm install uses Parallel. A new release gets OrderedReady instead if it is rendered by helm template or
+# Argo CD, or if minReadySeconds is set on Kubernetes older than 1.34.
 podManagementPolicy: ""
-# How long a new pod is ready before the next one is replaced. 30 outlasts cached DNS answers with the address of the former pod.
+# Seconds that a new pod must be ready before the next pod is replaced. 30 is long enough for cached DNS records of the old pod to expire.
 minReadySeconds: 0
 
 zones:
-  # Spreads the brokers over zones and nodes: ScheduleAnyway, DoNotSchedule, or "" for no constraints.
+  # Topology spread constraints that distribute the brokers across zones and nodes: ScheduleAnyway, DoNotSchedule, or "" for none.
   spread: ScheduleAnyway
-  # The label of a pod that is its broker.rack. Kubernetes copies this one from the node since version 1.35.
+  # Pod label whose value becomes broker.rack. Kubernetes 1.35 and later copy the default label from the node to the pod.
   rackLabel: topology.kubernetes.io/zone
-  # Lets the Services prefer brokers in the zone of a client inside the cluster, from Kubernetes 1.31 on. "" spreads connections over all.
+  # Makes the Services prefer brokers in the same zone as an in-cluster client (Kubernetes 1.31 or later). "" spreads connections across all
+  # brokers.
   trafficDistribution: PreferSameZone
 
-# The object store, which holds all data. Only one release of this chart can use a store, because the node ids of two would be the same.
+# The object store, which holds all data. Each store can be used by only one release of this chart, because two would have the same node ids.
 store:
-  # s3://bucket/prefix, gs://bucket/prefix or az://container/prefix. If empty, the broker uses a directory on a persistent volume (see persistence).
+  # Store URL: s3://bucket/prefix, gs://bucket/prefix or az://container/prefix. If empty, the broker uses a directory on a persistent volume
+  # (see persistence).
   url: ""
-  # Address of an S3 server that is not AWS, for example http://s3.storage.svc:7070, or of the Blob service in another Azure cloud.
+  # Endpoint URL of a non-AWS S3 server, for example http://s3.storage.svc:7070, or of the Blob service in a non-default Azure cloud.
   endpoint: ""
-  # Helm refuses to give running brokers another endpoint, unless it is repeated here to confirm that it leads to the same store.
-  # "default" stands for an empty endpoint.
+  # The chart rejects an upgrade that changes the endpoint of running brokers. To confirm that the new endpoint points to the same store,
+  # repeat it here. Use "default" for an empty endpoint.
   sameStoreAt: ""
-  # The address under which readers of tables reach the S3 server, for `bayou table`, the console and tableCredentials. If empty, endpoint.
+  # S3 endpoint that table readers should use, as reported by `bayou table`, the console and tableCredentials. Defaults to endpoint.
   advertisedEndpoint: ""
-  # If empty, the region that the AWS default chain finds.
+  # S3 region. If empty, it comes from the AWS default provider chain.
   region: ""
-  # The storage account, for az://.
+  # Azure storage account name. Required for az://.
   account: ""
-  # The workload identity of the pods, for which the chart annotates their service account.
+  # Workload identity of the pods. The chart adds the matching annotations to their service account.
   identity:
-    # An IAM role for service accounts. EKS Pod Identity needs no value.
+    # IAM role for service accounts (IRSA). Leave empty with EKS Pod Identity.
     aws: { roleArn: "" }
-    # A Google service account to act as. A role that is granted to the Kubernetes service account itself needs no value.
+    # Google service account to impersonate. Leave empty if the role is granted directly to the Kubernetes service account.
     gcp: { serviceAccount: "" }
-    # A managed identity or an application with a federated credential. The tenant is that of the cluster if it is empty.
+    # Managed identity or application with a federated credential. tenantId defaults to the cluster's tenant.
     azure: { clientId: "", tenantId: "" }
-  # Keys instead of an identity. If both are empty, the identity of the node is used.
+  # Access keys, as an alternative to a workload identity. If neither is set, the node's identity is used.
   credentials:
-    # A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN; for az://, AZURE_STORAGE_ACCOUNT_KEY.
-    # New keys for S3 need no restart.
+    # Existing Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN; for az://, AZURE_STORAGE_ACCOUNT_KEY.
+    # Rotating S3 keys does not require a restart.
     existingSecret: ""
-    # Or the values for S3, from which the chart creates a Secret.
+    # Alternatively, inline S3 credentials, from which the chart creates a Secret.
     accessKeyId: ""
     secretAccessKey: ""
     sessionToken: ""
-  # A private authority that has signed the certificate of the endpoint, in a Secret or a ConfigMap. A change needs no restart.
+  # Certificate of the private certificate authority (CA) that signed the endpoint's certificate, in a Secret or a ConfigMap. Changes take
+  # effect without a restart.
   ca:
     existingSecret: ""
     existingConfigMap: ""
-    # The key with the certificates in PEM format.
+    # Key in the Secret or ConfigMap that holds the CA certificates, in PEM format.
     key: ca.crt
 
 # Lets users who may read a topic get temporary, read-only credentials for the files of its table (docs/TABLE-ACCESS.md). Only for s3://.
 tableCredentials:
   enabled: false
-  # The role that the brokers assume for them. AWS needs one, and MinIO does not.
+  # IAM role that the brokers assume to issue these credentials. Required on AWS, but not on MinIO.
   roleArn: ""
-  # If empty, store.endpoint, or the STS of the region on AWS.
+  # Security Token Service (STS) endpoint. Defaults to store.endpoint, or to the regional STS endpoint on AWS.
   stsEndpoint: ""
 
-# For a first trial. The fields of messages become columns. While the Kafka protocol is PLAINTEXT, every client of the HTTP port
-# may run SQL, read and write records, and register schemas.
+# Trial mode, for a first evaluation. Message fields automatically become table columns. If the Kafka protocol is PLAINTEXT, any client of
+# the HTTP port can also run SQL, read and write records, and register schemas.
 trial: false
 
-# For trials only: one MinIO server with the bucket bayou, as the store (docs/MINIO.md). MinIO is no longer maintained.
-# Its keys are those of store.credentials, or else the public ones bayou and bayou-secret. persistence describes its volume.
+# For evaluation only: deploys a single MinIO server with a bucket named bayou, and uses it as the store (docs/MINIO.md). MinIO is no longer
+# maintained. Its access keys come from store.credentials, and default to the publicly known bayou and bayou-secret. Its volume is
+# configured under persistence.
 minio:
   enabled: false
-  # Built from scripts/minio-image and loaded on the nodes. An image with a slash in its name, such as a release of MinIO, is pulled.
+  # MinIO image. Build the default from scripts/minio-image and load it onto the nodes. An image with a slash in its name, such as an
+  # official MinIO release, is pulled from its registry.
   image: bayou-minio:20260212
   resources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 2Gi }
 
-# The volume for the directory, or for minio. It is not used with store.url.
+# Persistent volume for the store directory, or for MinIO. Not used if store.url is set.
 persistence:
   size: 20Gi
-  # If empty, the default class of the cluster. "-" stands for no class.
+  # Storage class. If empty, the cluster's default class is used. "-" means no storage class.
   storageClass: ""
   accessModes: [ReadWriteOnce]
   annotations: {}
-  # An existing claim, which is used instead of a new one.
+  # Existing PersistentVolumeClaim to use instead of creating one.
   existingClaim: ""
 
 listeners:
   kafka:
     port: 9092
-    # PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL (docs/SECURITY.md).
+    # Security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL (docs/SECURITY.md).
     protocol: PLAINTEXT
   http:
     port: 9644
 
-# For the protocols SSL and SASL_SSL. Renewed certificates are used without a restart.
+# TLS certificate for the SSL and SASL_SSL protocols. Renewed certificates are reloaded without a restart.
 tls:
-  # A Secret of the type kubernetes.io/tls with tls.crt and tls.key.
+  # Existing Secret of type kubernetes.io/tls, with tls.crt and tls.key.
   existingSecret: ""
-  # Or a Certificate, from which cert-manager makes that Secret.
+  # Alternatively, the chart creates a cert-manager Certificate, which generates that Secret.
   certManager:
-    # For example {name: platform, kind: ClusterIssuer}.
+    # Issuer of the certificate, for example {name: platform, kind: ClusterIssuer}.
     issuerRef: {}
-    # Names besides the advertised host. If empty, those of the Service, which a public authority does not sign.
+    # DNS names in addition to the advertised host. Defaults to the Service's names, which a public CA will not sign.
     dnsNames: []
-  # Whether clients need a certificate of the authority in ca.crt of the same Secret. Only for the protocol SSL.
+  # Requires client certificates (mutual TLS), signed by the CA in ca.crt of the same Secret. Only for the SSL protocol.
   clientCertificates: false
 
-# For the protocols SASL_PLAINTEXT and SASL_SSL: users that exist from the start, for example the first administrator.
+# Initial users for the SASL_PLAINTEXT and SASL_SSL protocols, for example the first administrator.
 users:
-  # A Secret with the key users: a line with name:password for each user. A change needs no restart.
+  # Existing Secret whose users key has one name:password line per user. Changes take effect without a restart.
   existingSecret: ""
 
-# For links to clusters with TLS or SASL (docs/MIGRATION.md).
+# Client settings for cluster links whose source cluster uses TLS or SASL (docs/MIGRATION.md).
 links:
-  # A Secret with a client.properties for each source, and the stores that these name. A change needs no restart.
+  # Existing Secret with a client.properties file for each source cluster, and the keystores and truststores that these files reference.
+  # Changes take effect without a restart.
   existingSecret: ""
 
-# A NetworkPolicy for incoming connections. It needs a network plug-in that enforces such policies.
+# Creates a NetworkPolicy for ingress traffic. Requires a network plugin that enforces network policies.
 networkPolicy:
   enabled: false
-  # Who may connect to the Kafka port, as in the field from of a NetworkPolicy. If empty, everyone.
+  # Sources allowed to connect to the Kafka port, in the format of a NetworkPolicy's from field. If empty, all sources are allowed. Example:
   #   [{namespaceSelector: {matchLabels: {team: events}}}, {ipBlock: {cidr: 10.0.0.0/8}}]
   kafka: []
-  # Who may connect to the HTTP port, for example Prometheus. If empty, only the probes of the node and helm test.
+  # Sources allowed to connect to the HTTP port, for example Prometheus. If empty, only kubelet probes and helm test are allowed.
   http: []
-  # The ports through which a service mesh delivers: [15008] for Istio's ambient mode, [4143] for Linkerd. They are open to the sources of
-  # both lists and lead to both ports, so only a policy of the mesh can tell these apart.
+  # Inbound ports of a service mesh: [15008] for Istio's ambient mode, [4143] for Linkerd. They are open to the sources in both lists above,
+  # and carry traffic for both the Kafka and the HTTP port, so only a mesh policy can restrict the two separately.
   meshPorts: []
 
-# ACLs. If enabled, clients may do only what ACLs allow, and the super users everything.
+# ACL authorization. If enabled, clients can do only what ACLs allow. Super users have full access.
 authorization:
   enabled: false
-  # For example [admin].
+  # Names of the super users, for example [admin].
   superUsers: []
-  # Resource, permission, operation, host and principal. Clients cannot delete these ACLs. A change needs no restart.
+  # Static ACLs, each a string of resource, permission, operation, host and principal. Clients cannot delete these ACLs. Changes take effect
+  # without a restart. Example:
   #   ["TOPIC:PREFIXED:orders- ALLOW WRITE * User:shop"]
   acls: []
 
-# The next four lists are declarations (docs/DECLARATIONS.md). A change needs no restart. What leaves a list stays in the cluster.
-# Missing topics are created, and existing ones get the configs and further partitions.
+# The next four lists are declarations (docs/DECLARATIONS.md). Changes take effect without a restart. Removing an entry from a list does
+# not delete it from the cluster.
+# Topics. Missing topics are created. Existing topics get the listed configs, and additional partitions if they have too few.
 #   - name: orders
 #     partitions: 12
 #     configs: { retention.ms: 604800000, bayou.value.format: auto }
-#     # Only with this is an existing topic changed so that it keeps less, for example by a shorter retention or by compaction.
+#     # Must be true for changes that make an existing topic retain less data, such as a shorter retention or enabling compaction.
 #     allowDataLoss: false
 topics: []
+# Schemas to register in the schema registry.
 #   - subject: orders-value
 #     type: AVRO
 #     compatibility: BACKWARD
 #     schema: |
 #       {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}, {"name": "email", "type": "string"}]}
 schemas: []
+# Derived topics (continuous SQL queries).
 #   - name: orders-masked
 #     sql: SELECT id FROM orders
-#     # The user with whose rights the query runs. By default the first super user.
+#     # User whose permissions the query runs with. Defaults to the first super user.
 #     owner: admin
 derived: []
+# Client quotas.
 #   - user: shop
 #     limits: { producer_byte_rate: 10485760 }
 quotas: []
 
-# host:port that clients are told to connect to. If empty, the name of the pod, which clients can resolve only inside the cluster.
-# With one broker, it can be the address under which the Service (service.type) is reached from outside. With several, see external.
+# Advertised address (host:port) that clients are told to connect to. Defaults to the pod's DNS name, which resolves only inside the cluster.
+# With a single broker, this can be the external address of the Service (see service.type). With multiple brokers, use external instead.
 advertise: ""
 clusterDomain: cluster.local
 
-# Settings of the broker by name (docs/CONFIG.md), for example
+# Broker settings by name (docs/CONFIG.md), for example
 #   table.flush.interval.ms: 5000
 #   backup.target: s3://backups/bayou   (hourly backups, docs/DISASTER-RECOVERY.md)
 config: {}
@@ -201,34 +215,37 @@ config: {}
 service:
   type: ClusterIP
   annotations: {}
-  # Only for the type LoadBalancer.
+  # Only for the LoadBalancer type.
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
-  # Only for the types NodePort and LoadBalancer. 0 lets the cluster choose.
+  # Node port for Kafka clients. Only for the NodePort and LoadBalancer types. 0 lets Kubernetes choose one.
   kafkaNodePort: 0
 
-# A second listener for clients outside the cluster, with the protocol of the first. Needs store.url.
+# A second listener for clients outside the cluster, with the same security protocol as listeners.kafka. Requires store.url.
 external:
   enabled: false
-  # LoadBalancer or NodePort. With address also ClusterIP, for a port-forward or a TCP route of a gateway.
+  # Service type: LoadBalancer or NodePort. If address is set, ClusterIP is also allowed, for a port-forward or a gateway's TCP route.
   type: LoadBalancer
   port: 9094
-  # The simplest way: one Service for all brokers. This is the host:port under which clients reach it (the setting one.address), for example
-  # kafka.example.com:9092, or localhost:9094 for a port-forward. If empty, each broker has a Service of its own.
+  # The host:port at which clients reach a single Service for all brokers (the one.address setting). This is the simplest setup. For example
+  # kafka.example.com:9092, or localhost:9094 for a port-forward. If empty, each broker gets its own Service.
   address: ""
-  # Without address: the name that clients are told. {id} stands for the number of the broker, here and in annotations:
-  # kafka-{id}.example.com. If it is empty with the type NodePort, the IP address of the node.
+  # Advertised host name of each broker, if address is empty. {id} is replaced with the broker id, here and in annotations, for example
+  # kafka-{id}.example.com. With the NodePort type, it defaults to the node's IP address.
   host: ""
   annotations: {}
-  # Only for the type NodePort: the port of the one Service or of broker 0, a multiple of ten. Up to nine further brokers have the next ones.
+  # Node port of the single Service, or of broker 0. Must be a multiple of ten. Up to nine more brokers use the following ports. Only for the
+  # NodePort type.
   firstNodePort: 30090
-  # Not for the type ClusterIP. Local keeps the addresses of clients, which ACLs by host and limits per address need. If empty, Cluster.
+  # External traffic policy of the Services: Cluster (the default) or Local. Local preserves client IP addresses, which host-based ACLs and
+  # per-IP limits need. Not allowed for the ClusterIP type.
   externalTrafficPolicy: ""
-  # Only for the type LoadBalancer.
+  # Only for the LoadBalancer type.
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
 
-# The memory is also for SQL: up to sql.memory.bytes (512 MiB) for each of sql.queries.max (1) queries.
+# Resources of the broker container. Memory must also cover SQL queries: each uses up to sql.memory.bytes (default: 512 MiB), and up to
+# sql.queries.max (default: 1) run at the same time.
 resources:
   requests:
     cpu: 500m
@@ -236,11 +253,11 @@ resources:
   limits:
     memory: 2560Mi
 
-# A pod first moves its topics to other brokers, and then stops. Each step may take shutdown.timeout.ms (25 s by default). If this period is
-# too short for both, the first step gets less time.
+# On termination, a pod first moves its topics to other brokers, and then shuts down. Each step can take up to shutdown.timeout.ms (default:
+# 25 s). If the grace period is too short for both, the first step gets less time.
 terminationGracePeriodSeconds: 60
 
-# The liveness probe checks that the process runs, the readiness probe that it can serve clients.
+# The liveness probe checks that the process is running. The readiness probe checks that it can serve clients.
 probes:
   startup:
     periodSeconds: 5
@@ -257,13 +274,13 @@ probes:
 
 serviceAccount:
   create: true
-  # If empty, the name of the release.
+  # Service account name. Defaults to the full name of the release, or to "default" if create is false.
   name: ""
-  # Besides those of store.identity.
+  # Annotations in addition to those generated from store.identity.
   annotations: {}
   automountToken: false
 
-# On OpenShift, which assigns the ids, those that are 65532 are left out, unless the pods already run with them.
+# OpenShift assigns user and group ids itself, so there the chart omits any id that is 65532, unless the pods already run with it.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -278,35 +295,36 @@ securityContext:
   capabilities:
     drop: [ALL]
 
-# A ServiceMonitor for the Prometheus operator.
+# Creates a ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false
   labels: {}
   interval: 30s
   scrapeTimeout: 10s
-  # For the settings http.tls, http.auth = bearer and http.auth = basic: the fields of the same names of an endpoint.
+  # Copied to the ServiceMonitor endpoint. Set tlsConfig for http.tls, authorization for http.auth=bearer, and basicAuth for http.auth=basic.
   tlsConfig: {}
   authorization: {}
   basicAuth: {}
   # Set this if a scrape class or a patch adds the credentials. The chart then does not require them.
   addsCredentialsElsewhere: false
 
-# A PrometheusRule with the alerts of files/alerts.yaml, for the series of the ServiceMonitor.
+# Creates a PrometheusRule with the alerts in files/alerts.yaml. They use the metrics that the ServiceMonitor scrapes.
 prometheusRule:
   enabled: false
-  # Those that the ruleSelector of your Prometheus asks for, for example {release: prometheus}.
+  # Labels that match the ruleSelector of your Prometheus, for example {release: prometheus}.
   labels: {}
-  # Alerts to leave out, for example [BayouGroupFallsBehind].
+  # Alerts to exclude, for example [BayouGroupFallsBehind].
   without: []
 
-# A ConfigMap with the dashboard of files/dashboard.json, for the series of the ServiceMonitor. Grafana's sidecar finds it by its labels.
+# Creates a ConfigMap with the Grafana dashboard in files/dashboard.json, which uses the metrics that the ServiceMonitor scrapes. Grafana's
+# sidecar discovers it by its labels.
 dashboards:
   enabled: false
   labels: { grafana_dashboard: "1" }
-  # For example {grafana_folder: Streaming}.
+  # ConfigMap annotations, for example {grafana_folder: Streaming}.
   annotations: {}
 
-# With maxUnavailable 1, nodes are drained one broker at a time.
+# With maxUnavailable: 1, node drains evict one broker at a time.
 podDisruptionBudget:
   enabled: true
   minAvailable: null
@@ -318,8 +336,8 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
-# Further environment variables of the broker, in the format of a container's env: [{name: HTTPS_PROXY, value: …}].
+# Extra environment variables for the broker, in the format of a container's env field: [{name: HTTPS_PROXY, value: …}].
 extraEnv: []
-# Further volumes of the pods, and their mounts in the container of the broker, in the formats of Kubernetes.
+# Extra pod volumes, and their mounts in the broker container, in the usual Kubernetes format.
 extraVolumes: []
 extraVolumeMounts: []

@@ -16,7 +16,7 @@ export async function walkKubernetes(reader: Reader): Promise<void> {
     }
     // Their addresses are only stored.
     const block = (part: string): Promise<string> => reader.verbatim(reader.text(part))
-    assert.match(await block('--install'), /^Clients begin at +events-bayou\.default\.svc\.cluster\.local:9092$/m)
+    assert.match(await block('--install'), /^Bootstrap server: +events-bayou\.default\.svc\.cluster\.local:9092$/m)
     reader.write('topics.yaml', reader.text('# topics.yaml'))
     await block('--values topics.yaml')
     reader.write('console.yaml', reader.text('# console.yaml'))

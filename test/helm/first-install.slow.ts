@@ -74,7 +74,7 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
   test('MINIO.md: the trial adds MinIO, and clients outside use it', { skip: noDeltaReaders }, async t => {
     const reader = await readerIn(t, 'trial')
     await withPods(t, 'trial', { [version]: root }, async kubelet => {
-      await reader.verbatim(reader.text('minio.enabled'), { prints: /for trials only[^]*Phase: +Succeeded/ })
+      await reader.verbatim(reader.text('minio.enabled'), { prints: /for evaluation only[^]*Phase: +Succeeded/ })
       // In place of the port-forwards, clients go to the ports of the pod.
       const to = (text: string): string => text.replaceAll('127.0.0.1:9092', '127.0.0.1:9094').replaceAll('127.0.0.1', kubelet.addressOf(0))
       await reader.verbatim(to(reader.text('external.enabled')))

@@ -269,5 +269,5 @@ test('every panel has data, and an alert fires when the store of an idle broker 
   const unreachable = active.alerts.find(
     ({ labels }) => labels['alertname'] === 'BayouStoreUnreachable' && labels['instance'] === idleTarget,
   )
-  assert.match(unreachable!.annotations['description']!, /^127\.0\.0\.1:\d+ has had no answer for \d/)
+  assert.match(unreachable!.annotations['description']!, /^127\.0\.0\.1:\d+ has had no response from the object store for \d/)
 })

@@ -148,7 +148,7 @@ const causes: Readonly<Record<string, Cause>> = {
     },
     async cure(story, text) {
       const listed = await story.run(found(text, /bayou transactions list/))
-      const id = found(listed, new RegExp(`^(\\S+) .* ${found(text, /cannot read on in (\w+)/)}$`, 'm'))
+      const id = found(listed, new RegExp(`^(\\S+) .* ${found(text, /cannot make progress on topic (\w+)/)}$`, 'm'))
       assert.deepEqual([...story.read], ['first'])
       await story.run(`${found(text, /bayou transactions abort/)} ${id}`)
       await story.reads('last')
@@ -163,10 +163,7 @@ const causes: Readonly<Record<string, Cause>> = {
     },
     async cure(story, text) {
       const { tools, brokers } = story.deployment
-      assert.match(
-        await story.run(found(text, /bayou groups describe GROUP/)),
-        /waiting for offset commits[^]*In kafkajs.*once for each batch/,
-      )
+      assert.match(await story.run(found(text, /bayou groups describe GROUP/)), /waiting for offset commits[^]*In kafkajs.*once per batch/)
       // An admin client sends the same request as kafka-configs.sh, and needs no JVM.
       const args = [brokers.bootstrap, found(text, /--group (\w+)/), found(text, /--add-config (\S+=\w+)/)]
       await story.run([tools.python, join(import.meta.dirname, 'clients/set_group_config.py'), ...args].join(' '))

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus (docs/MONITORING.md). They select the scrape job bayou. The chart puts the job and namespace of its release there.
+# Prometheus alerting rules (docs/MONITORING.md). They select the scrape job bayou. The chart replaces that with its release's job and namespace.
 groups:
   - name: bayou
     rules:
@@ -9,7 +9,7 @@ groups:
           severity: critical
         annotations:
           summary: Prometheus cannot scrape a broker.
-          description: '{{ $labels.instance }} does not answer. If it runs, check http.auth, http.tls and network policies.'
+          description: '{{ $labels.instance }} is not responding. If the broker is running, check http.auth, http.tls and network policies.'
 
       - alert: BayouAbsent
         expr: absent(up{job="bayou"})
@@ -17,8 +17,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Prometheus knows of no broker.
-          description: No broker runs, or Prometheus does not discover them under the job {{ $labels.job }}.
+          summary: Prometheus has no Bayou scrape targets.
+          description: Either no broker is running, or Prometheus does not discover the brokers under the job {{ $labels.job }}.
 
       - alert: BayouStoreUnreachable
         expr: bayou_store_silent_seconds{job="bayou"} > 5
@@ -26,8 +26,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The object store does not answer.
-          description: '{{ $labels.instance }} has had no answer for {{ $value | humanizeDuration }}, and producers wait. Its log has the error.'
+          summary: The object store is not responding.
+          description: '{{ $labels.instance }} has had no response from the object store for {{ $value | humanizeDuration }}, so producers are blocked. Check the broker log for the error.'
 
       - alert: BayouStoreUnsafe
         expr: max by (job, namespace, code) (bayou_store_findings{job="bayou", severity="error"}) > 0
@@ -35,8 +35,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The object store endangers records, or takes none.
-          description: The check {{ $labels.code }} fails. Run bayou doctor for the reason and the cure.
+          summary: The object store puts records at risk, or is rejecting writes.
+          description: The {{ $labels.code }} check is failing. Run bayou doctor for the cause and the fix.
 
       - alert: BayouStoreMisconfigured
         expr: max by (job, namespace, code) (bayou_store_findings{job="bayou", severity="warning"}) > 0
@@ -44,8 +44,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A setting or the clock of the object store needs attention.
-          description: The check {{ $labels.code }} warns. Run bayou doctor for the reason and the cure.
+          summary: The object store's configuration or clock needs attention.
+          description: The {{ $labels.code }} check reports a warning. Run bayou doctor for the cause and the fix.
 
       - alert: BayouCertificateExpires
         expr: bayou_certificate_expiry_timestamp_seconds{job="bayou"} - time() < 14 * 86400
@@ -53,8 +53,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A certificate of a broker expires within 14 days.
-          description: The listener {{ $labels.listener }} of {{ $labels.instance }} has {{ $value | humanizeDuration }} left. Replace its files; no restart is needed.
+          summary: A broker's TLS certificate expires within 14 days.
+          description: The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. Replace the certificate files; no restart is needed.
 
       - alert: BayouNotReady
         expr: bayou_ready{job="bayou"} == 0
@@ -63,7 +63,7 @@ groups:
           severity: critical
         annotations:
           summary: A broker cannot serve clients.
-          description: /health/ready of {{ $labels.instance }} has the reason.
+          description: Check /health/ready on {{ $labels.instance }} for the reason.
 
       - alert: BayouNetworkCut
         expr: bayou_cluster_cut_peers{job="bayou"} > 0
@@ -71,8 +71,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Brokers run, but do not reach each other.
-          description: '{{ $labels.instance }} reaches {{ $value }} other brokers only through the store. bayou doctor names them.'
+          summary: Brokers are running, but there is a network partition between them.
+          description: 'Brokers that {{ $labels.instance }} can reach only through the object store: {{ $value }}. Run bayou doctor to list them.'
 
       - alert: BayouStateUnreadable
         expr: bayou_unserved{job="bayou"} > 0
@@ -80,18 +80,18 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A broker cannot serve groups, transactions or schemas.
-          description: bayou doctor says what {{ $labels.instance }} cannot read.
+          summary: A broker cannot serve consumer groups, transactions or schemas.
+          description: Run bayou doctor to see which stored state {{ $labels.instance }} cannot read.
 
-      # Brokers of 0.2.0 have no slots: one of them coordinates everything.
+      # Release 0.2.0 has no coordinator slots: a single broker coordinates everything.
       - alert: BayouNoCoordinator
         expr: sum by (job, namespace) (bayou_cluster_coordinator_slots{job="bayou"} or 64 * bayou_cluster_coordinator{job="bayou"}) < 64
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: Some groups and transactions have no coordinator.
-          description: Their consumers cannot join or commit, and their transactions cannot end. The logs of the brokers tell why none takes over.
+          summary: Some consumer groups and transactions have no coordinator.
+          description: The affected consumers cannot join their group or commit offsets, and the affected transactions cannot complete. Check the broker logs to see why no broker takes over as coordinator.
 
       # A recovery may find the damage before the first scrape, and then increase() sees no change.
       - alert: BayouQuarantine
@@ -101,16 +101,16 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Damaged batches are missing from a table.
-          description: The log of {{ $labels.instance }} has the topic and the reason.
+          summary: Corrupted record batches were quarantined, and are missing from a table.
+          description: Check the log of {{ $labels.instance }} for the topic and the reason.
 
       - alert: BayouKernelFault
         expr: bayou_kernel_fault{job="bayou"} > 0
         labels:
           severity: critical
         annotations:
-          summary: The fast code for typed columns was wrong.
-          description: '{{ $labels.instance }} has turned it off until a restart. Earlier messages may be wrong. Set table.kernels.enable=false on all brokers, and report what bayou doctor says.'
+          summary: The optimized WebAssembly code for typed columns produced a wrong result.
+          description: '{{ $labels.instance }} has disabled this code until its next restart. Messages that it stored or served earlier may be corrupted. Set table.kernels.enable=false on all brokers, and report the bug with the output of bayou doctor.'
 
       - alert: BayouStoreTrouble
         expr: rate(bayou_lane_retries_total{job="bayou"}[5m]) > 0.1
@@ -118,8 +118,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Writes to the object store have to be repeated.
-          description: Producers of {{ $labels.instance }} wait longer. Check the store for throttling and errors.
+          summary: Writes to the object store are being retried.
+          description: Produce latency on {{ $labels.instance }} is higher as a result. Check the object store for throttling and errors.
 
       - alert: BayouProducersWait
         expr: bayou_lane_buffer_bytes{job="bayou"} / bayou_lane_buffer_limit_bytes{job="bayou"} > 0.8
@@ -127,8 +127,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The store is slower than the producers.
-          description: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its write buffer. Check the line to the store, raise lane.inflight.max, or add a broker.'
+          summary: The object store cannot keep up with the producers.
+          description: '{{ $labels.instance }} is using {{ $value | humanizePercentage }} of its write buffer. Check the network bandwidth to the object store, raise lane.inflight.max, or add a broker.'
 
       - alert: BayouTablesLag
         expr: bayou_flush_lag_seconds{job="bayou"} > 600
@@ -136,8 +136,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Tables are behind their topics.
-          description: The records are safe in the write-ahead log, which grows. /v1/topics of {{ $labels.instance }} has the topic and the reason.
+          summary: Tables are lagging behind their topics.
+          description: The records are safe in the write-ahead log, which keeps growing until they are flushed. Check /v1/topics on {{ $labels.instance }} for the topic and the reason.
 
       - alert: BayouMaintenanceLags
         expr: bayou_table_maintenance_lag_seconds{job="bayou"} > 900
@@ -145,8 +145,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The maintenance of tables is behind.
-          description: '{{ $labels.instance }} has had a step due for {{ $value | humanizeDuration }}, so small files and old rows pile up. Check the latency of the store, raise table.worker.threads, or add brokers.'
+          summary: Table maintenance is falling behind.
+          description: 'A maintenance task on {{ $labels.instance }} has been overdue for {{ $value | humanizeDuration }}, so small files and old rows are accumulating. Check the object store latency, raise table.worker.threads, or add brokers.'
 
       - alert: BayouCurrentTableLags
         expr: bayou_current_table_lag_seconds{job="bayou"} > 900
@@ -154,8 +154,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A current-state table gets no merges.
-          description: '{{ $labels.instance }} has not finished a merge for {{ $value | humanizeDuration }}. Its log has the reason. Retention and compaction wait for at most a day.'
+          summary: A current-state table is not being updated.
+          description: '{{ $labels.instance }} has not finished merging new records into the table for {{ $value | humanizeDuration }}. Check the broker log for the reason. Retention and compaction of the topic wait for the merge for at most one day.'
 
       - alert: BayouCurrentStateFlawed
         expr: bayou_current_flawed_topics{job="bayou"} > 0
@@ -164,7 +164,7 @@ groups:
           severity: warning
         annotations:
           summary: The current state of a topic differs from its source.
-          description: '{{ $labels.instance }} knows of {{ $value }} such topics. bayou doctor on that broker names them, with the cure.'
+          description: 'Topics whose current state differs from the source, as detected by {{ $labels.instance }}: {{ $value }}. Run bayou doctor against that broker to list them, with the fix.'
 
       - alert: BayouDerivedTopicHalted
         expr: bayou_derived_halted_topics{job="bayou"} > 0
@@ -172,8 +172,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A derived topic gets no rows.
-          description: '{{ $labels.instance }} leads {{ $value }} such topics. bayou derive list names them, and bayou derive status has the reason.'
+          summary: A derived topic has stopped or is stalled.
+          description: 'Halted derived topics on {{ $labels.instance }}: {{ $value }}. Run bayou derive list to find them, and bayou derive status for the reason.'
 
       - alert: BayouColumnsFlawed
         expr: bayou_table_flawed_topics{job="bayou"} > 0
@@ -181,8 +181,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The columns of a table lack values of its messages.
-          description: '{{ $labels.instance }} leads {{ $value }} such topics. bayou doctor names them, with the cure.'
+          summary: Some message values are missing from a table's columns.
+          description: 'Topics with incomplete columns on {{ $labels.instance }}: {{ $value }}. Run bayou doctor to list them, with the fix.'
 
       - alert: BayouTopicNotAsDeclared
         expr: max by (job, namespace) (sum without (kind) (bayou_duties{job="bayou", kind=~"declared-.+", state="failing"})) > 0
@@ -190,8 +190,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The cluster differs from its declarations.
-          description: A broker cannot apply {{ $value }} declarations or files. Run bayou doctor for their names and the reasons.
+          summary: The cluster does not match its declared configuration.
+          description: 'Declarations or declaration files that a broker cannot apply: {{ $value }}. Run bayou doctor for their names and the reasons.'
 
       - alert: BayouBrokersApart
         expr: sum without (api) (rate(bayou_cluster_request_failures_total{job="bayou"}[5m])) > 0
@@ -199,11 +199,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A broker does not reach another one.
-          description: Requests of {{ $labels.instance }} get no response. Check the advertised addresses and network policies.
+          summary: A broker cannot reach another broker.
+          description: Inter-broker requests from {{ $labels.instance }} get no response. Check the advertised addresses and network policies.
 
-      # A client can choose any text as the id of its group, so commands that are pasted into a shell have a placeholder.
-      # A service has been active for half of the last twelve hours, or of as many as Prometheus has. A nightly job or a trial has not.
+      # A group id can be any string, so commands that may be pasted into a shell use the placeholder GROUP.
+      # A group counts as a service if it was active for half of the last twelve hours, or of the history that Prometheus has. Nightly jobs and
+      # one-off tests do not.
       - alert: BayouGroupHasNoMember
         expr: |
           max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="no-member"}) > 0
@@ -216,18 +217,18 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Records wait, and no member of their group reads them.
-          description: 'Nothing reads {{ $labels.topic }} for {{ $labels.group }}; bayou groups describe GROUP tells why. Start its consumers, or remove the group with bayou groups delete GROUP.'
+          summary: A consumer group has unconsumed records, but no member is reading them.
+          description: 'No member of group {{ $labels.group }} is consuming {{ $labels.topic }}. Run bayou groups describe GROUP for the reason. Start its consumers, or delete the group with bayou groups delete GROUP.'
 
-      # A consumer that keeps crashing on a record is a member only now and then.
+      # A consumer that keeps crashing on a record is only intermittently a member of its group.
       - alert: BayouGroupStuck
         expr: max by (job, namespace, group, topic) (max_over_time(bayou_group_lag_cause{job="bayou", cause="stuck-partition"}[5m])) > 0
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: The offset of a partition stands still while records wait.
-          description: '{{ $labels.group }} is stuck in {{ $labels.topic }}. bayou groups describe GROUP names the partition, its consumer and the record. Restart that consumer, or skip the record with bayou groups reset.'
+          summary: A consumer group's committed offset is not advancing, although records are waiting.
+          description: 'Group {{ $labels.group }} is stuck on topic {{ $labels.topic }}. Run bayou groups describe GROUP to find the partition, its consumer and the record. Restart that consumer, or skip the record with bayou groups reset.'
 
       - alert: BayouGroupWaitsForTransaction
         expr: max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="open-transaction"}) > 0
@@ -235,8 +236,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: An open transaction holds a group back.
-          description: '{{ $labels.group }} cannot read on in {{ $labels.topic }}. Find the transaction with bayou transactions list. Let its producer end it, or use bayou transactions abort.'
+          summary: An open transaction is blocking a consumer group.
+          description: 'Group {{ $labels.group }} cannot make progress on topic {{ $labels.topic }}. Find the transaction with bayou transactions list. Have its producer commit or abort it, or run bayou transactions abort.'
 
       - alert: BayouGroupWaitsForCommits
         expr: max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="waiting-for-commits"}) > 0
@@ -244,8 +245,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A group is behind because it waits for its commits.
-          description: '{{ $labels.group }} is behind in {{ $labels.topic }}. Let it commit less often; bayou groups describe GROUP names the setting of the client. Or, if a crash of a broker may undo the last second of commits, run kafka-configs.sh --bootstrap-server BROKER --group GROUP --alter --add-config bayou.commit.durability=buffered'
+          summary: A consumer group is lagging because it waits for its offset commits.
+          description: 'Group {{ $labels.group }} is lagging on topic {{ $labels.topic }}. Make it commit less often; bayou groups describe GROUP shows which client setting to change. Alternatively, if you can accept losing the last second of commits in a broker crash, run kafka-configs.sh --bootstrap-server BROKER --group GROUP --alter --add-config bayou.commit.durability=buffered'
 
       # A group is in use if it is a service, as above, or has been active in three different hours. Offsets expire after seven days.
       - alert: BayouGroupNearRetention
@@ -260,10 +261,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Records will expire before a group has read them.
-          description: 'The next record of {{ $labels.group }} has reached {{ $value | humanizePercentage }} of the retention of {{ $labels.topic }}. Raise retention.ms, and see bayou groups describe for the cause.'
+          summary: Records may expire before a consumer group has read them.
+          description: 'The oldest record that group {{ $labels.group }} has not consumed has reached {{ $value | humanizePercentage }} of the retention time of {{ $labels.topic }}. Raise retention.ms, and run bayou groups describe for the cause.'
 
-      # The aggregation keeps the alert when another broker becomes the coordinator. Each broker has a part of (other).
+      # The aggregation keeps the alert firing when the coordinator moves. Each broker reports a part of the group "(other)", so those are summed.
       - alert: BayouGroupFallsBehind
         expr: |
           (
@@ -278,18 +279,19 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The lag of a group keeps growing.
-          description: '{{ $labels.group }} is {{ $value | humanize }} records behind in {{ $labels.topic }}. Its consumers are too slow, or do not move on.'
+          summary: A consumer group's lag keeps growing.
+          description: 'Group {{ $labels.group }} is {{ $value | humanize }} records behind on topic {{ $labels.topic }}. Its consumers are too slow, or have stalled.'
 
       - alert: BayouLoopBlocked
-        # Node samples every 10 ms, and a stall is one sample, which percentiles miss. A mean of 15 ms is a third of the time. "> 0" drops NaN.
+        # Node samples every 10 ms, and a stall is one sample, which percentiles miss. A mean of 15 ms means that the event loop is
+        # blocked a third of the time. "> 0" drops NaN.
         expr: avg_over_time((nodejs_eventloop_lag_mean_seconds{job="bayou"} > 0)[2m:15s]) > 0.015 and max_over_time(nodejs_eventloop_lag_max_seconds{job="bayou"}[2m]) > 0.05
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: A broker is short of processor time.
-          description: Requests wait in {{ $labels.instance }}. Raise its CPU limit, or add a broker.
+          summary: A broker is short of CPU.
+          description: The event loop of {{ $labels.instance }} is blocked, which delays requests. Raise its CPU limit, or add a broker.
 
       - alert: BayouBackupOld
         expr: bayou_backup_age_seconds{job="bayou"} > ignoring (target) (2 * bayou_backup_interval_seconds{job="bayou"} + 600)
@@ -297,8 +299,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Two scheduled backups in a row are missing.
-          description: The last complete one is {{ $value | humanizeDuration }} old. The log of {{ $labels.instance }} has the error.
+          summary: Two consecutive scheduled backups are missing.
+          description: The last complete backup is {{ $value | humanizeDuration }} old. Check the log of {{ $labels.instance }} for the error.
 
       - alert: BayouLinkFails
         expr: bayou_link_problems{job="bayou"} > 0
@@ -306,8 +308,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A link cannot copy from its source.
-          description: Run bayou link status {{ $labels.link }}, which names the address, the right or the topic.
+          summary: A cluster link cannot replicate from its source cluster.
+          description: Run bayou link status {{ $labels.link }} to see which address, permission or topic is the problem.
 
       - alert: BayouMirrorPaused
         expr: bayou_link_paused_topics{job="bayou"} > 0
@@ -315,8 +317,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A link is paused, so its mirrors get no records.
-          description: Run bayou link resume {{ $labels.link }} before the source deletes records that were not copied.
+          summary: A cluster link is paused, so its mirror topics receive no records.
+          description: Run bayou link resume {{ $labels.link }} before the source cluster deletes records that have not been replicated yet.
 
       - alert: BayouMirrorStopped
         expr: bayou_link_stopped_topics{job="bayou"} > 0
@@ -324,8 +326,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A mirror has stopped, because it would differ from its source.
-          description: Run bayou link status {{ $labels.link }} for the topic, the reason and the command that helps.
+          summary: A mirror topic has stopped, because it would diverge from its source.
+          description: Run bayou link status {{ $labels.link }} for the topic, the reason and the command that fixes it.
 
       - alert: BayouMirrorFallsBehind
         expr: bayou_link_lag_offsets{job="bayou"} > 10000 and delta(bayou_link_lag_offsets{job="bayou"}[10m]) > 0
@@ -333,8 +335,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Mirrors fall behind their source.
-          description: The link {{ $labels.link }} is {{ $value }} offsets behind in {{ $labels.instance }}. Raise its limit, or add a broker.
+          summary: Mirror topics are falling behind their source.
+          description: The link {{ $labels.link }} is {{ $value }} offsets behind on {{ $labels.instance }}. Raise the link's rate limit, or add a broker.
 
       - alert: BayouRecordsLeftBehind
         expr: bayou_link_left_behind_offsets{job="bayou"} > 0
@@ -342,5 +344,5 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The source of a promoted topic has records that are not here.
-          description: A producer was forgotten, or the promotion was forced. Run bayou link status {{ $labels.link }} for the topic.
+          summary: The source of a promoted topic has records that were not replicated to this cluster.
+          description: A producer was not switched over to this cluster, or the promotion was forced. Run bayou link status {{ $labels.link }} for the topic.

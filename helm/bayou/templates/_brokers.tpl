@@ -1,6 +1,6 @@
 {{/*
-What differs between the brokers. Kubernetes fills it in for each pod, so the template of the pods does not depend on their number, and
-scaling restarts none of them.
+Per-broker environment variables. Kubernetes fills them in for each pod, so the pod template does not depend on the replica count, and
+scaling does not restart any pod.
 */}}
 {{- define "bayou.brokerEnv" -}}
 - name: POD_NAME
@@ -36,9 +36,9 @@ scaling restarts none of them.
 {{- end -}}
 
 {{/*
-The field replicas of the StatefulSet, or nothing. Kubernetes sets it to 1 when it leaves a manifest, so the revisions of a release have it,
-with the number that the autoscaler has chosen. `helm template` cannot read that number, and any other would undo the autoscaler's work at
-each sync. There the field is left out, unless autoscaling.keepReplicas is set.
+The StatefulSet's replicas field, or nothing. Kubernetes resets it to 1 when it is removed from a manifest, so each revision of a release
+includes it, with the count that the autoscaler has chosen. `helm template` cannot read that count, and any other value would undo the
+autoscaler's work at each sync. In that case the field is omitted, unless autoscaling.keepReplicas is set.
 */}}
 {{- define "bayou.replicas" -}}
 {{- if not .Values.autoscaling.enabled -}}
@@ -46,7 +46,7 @@ each sync. There the field is left out, unless autoscaling.keepReplicas is set.
 {{- else -}}
 {{- $running := include "bayou.running" . | fromJson -}}
 {{- if $running -}}
-{{- /* Server-side apply, as in Helm 4, keeps a field that the autoscaler has written, and would refuse another number. */ -}}
+{{- /* Server-side apply, as in Helm 4, keeps a field that the autoscaler has written, and would reject a different value. */ -}}
 {{- $isApplied := false -}}
 {{- $isScaled := false -}}
 {{- range $running.metadata.managedFields -}}
@@ -68,21 +68,22 @@ each sync. There the field is left out, unless autoscaling.keepReplicas is set.
 {{- printf "%s.%s.svc.%s" (include "bayou.headless" .) .Release.Namespace .Values.clusterDomain -}}
 {{- end -}}
 
-{{/* A rendered chart can be applied in any namespace, so variables take that of the pod. The usual name, POD_NAMESPACE, may be in extraEnv. */}}
+{{/* A rendered chart can be applied in any namespace, so environment variables use the pod's. The usual name, POD_NAMESPACE, may be in extraEnv. */}}
 {{- define "bayou.namespaceEnv" -}}
 - name: NAMESPACE_OF_POD
   valueFrom:
     fieldRef: { fieldPath: metadata.namespace }
 {{- end -}}
 
-{{/* Like bayou.podDomain, for variables. */}}
+{{/* Like bayou.podDomain, for use in environment variables. */}}
 {{- define "bayou.ownDomain" -}}
 {{- printf "%s.$(NAMESPACE_OF_POD).svc.%s" (include "bayou.headless" .) .Values.clusterDomain -}}
 {{- end -}}
 
 {{/*
-The address of a broker on a volume, or nothing if it is in the settings file, which cannot refer to the namespace of the pod. It becomes
-BAYOU_FALLBACK_ADVERTISE, which other variables override as they override the file. That has no effect on listeners with TLS or SASL.
+The advertised address of a broker whose store is a volume. Empty if the address is in the settings file, which cannot refer to the pod's
+namespace. It becomes BAYOU_FALLBACK_ADVERTISE, which other variables override just as they override the file.
+That variable has no effect on listeners with TLS or SASL.
 */}}
 {{- define "bayou.fallbackAdvertise" -}}
 {{- if not (or .Values.store.url .Values.advertise (ne .Values.listeners.kafka.protocol "PLAINTEXT") (include "bayou.seesCluster" .)) -}}
@@ -90,7 +91,7 @@ BAYOU_FALLBACK_ADVERTISE, which other variables override as they override the fi
 {{- end -}}
 {{- end -}}
 
-{{/* The address of one broker on the external listener. With external.address, clients are not told of it. */}}
+{{/* The address of one broker on the external listener. With external.address, it is not advertised to clients. */}}
 {{- define "bayou.externalAddress" -}}
 {{- $external := .Values.external -}}
 {{- if $external.address -}}
@@ -102,7 +103,7 @@ BAYOU_FALLBACK_ADVERTISE, which other variables override as they override the fi
 {{- end -}}
 {{- end -}}
 
-{{/* What the Services of the external listener have in common. Takes the values of external. */}}
+{{/* Spec fields that all Services of the external listener share. Takes .Values.external. */}}
 {{- define "bayou.externalSpec" -}}
 type: {{ .type }}
 {{- with .externalTrafficPolicy }}
@@ -131,51 +132,51 @@ loadBalancerSourceRanges:
 {{- $several := gt (int (include "bayou.replicasMax" .)) 1 -}}
 {{- $external := .Values.external -}}
 {{- if and (or $several $external.enabled) (not .Values.store.url) -}}
-{{- fail "replicas and external need store.url: pods cannot share a directory" -}}
+{{- fail "multiple replicas and external.enabled require a bucket in store.url, because pods cannot share a directory" -}}
 {{- end -}}
 {{- if and .Values.autoscaling.enabled (or (lt (int .Values.replicas) 1) (gt (int .Values.replicas) (int .Values.autoscaling.maxReplicas))) -}}
-{{- fail "autoscaling needs replicas from 1 to autoscaling.maxReplicas" -}}
+{{- fail (printf "with autoscaling, replicas (%d) must be between 1 and autoscaling.maxReplicas (%d)" (int .Values.replicas) (int .Values.autoscaling.maxReplicas)) -}}
 {{- end -}}
 {{- if eq (toString (get .Values.config "node.id")) "auto" -}}
-{{- fail "node.id must be a number, because a pod drains and replaces its broker by the id: leave it out to use the index of the pod" -}}
+{{- fail "config: node.id must be a number, not auto, because a pod uses the id to drain and replace its broker. Omit node.id to use the pod index" -}}
 {{- end -}}
 {{- if and $several (or .Values.advertise (hasKey .Values.config "node.id")) -}}
-{{- fail "advertise and node.id are for one broker: with more replicas, use external.address for clients outside the cluster" -}}
+{{- fail "advertise and node.id can be set only for a single broker. With multiple replicas, remove them, and use external.address for clients outside the cluster" -}}
 {{- end -}}
 {{- if and (or $several $external.enabled) (semverCompare "<1.28.0-0" .Capabilities.KubeVersion.Version) -}}
-{{- fail "replicas and external need Kubernetes 1.28, which labels the pods of a StatefulSet with their index" -}}
+{{- fail (printf "multiple replicas and external.enabled require Kubernetes 1.28 or later, which labels StatefulSet pods with their index, but the version is %s" .Capabilities.KubeVersion.Version) -}}
 {{- end -}}
 {{- if and $external.address (not $external.enabled) -}}
-{{- fail "external.address needs external.enabled" -}}
+{{- fail "external.address requires external.enabled=true" -}}
 {{- end -}}
 {{- if $external.enabled -}}
 {{- if has (int $external.port) (list (int .Values.listeners.kafka.port) (int .Values.listeners.http.port)) -}}
-{{- fail "external.port must differ from the ports of listeners" -}}
+{{- fail (printf "external.port (%d) must differ from listeners.kafka.port and listeners.http.port" (int $external.port)) -}}
 {{- end -}}
 {{- if and (eq $external.type "ClusterIP") $external.externalTrafficPolicy -}}
-{{- fail "external.externalTrafficPolicy needs external.type NodePort or LoadBalancer" -}}
+{{- fail "external.externalTrafficPolicy requires external.type NodePort or LoadBalancer" -}}
 {{- end -}}
 {{- if $external.address -}}
 {{- $port := include "bayou.portOf" $external.address | atoi -}}
 {{- if or $external.host (contains "{id}" $external.address) -}}
-{{- fail "external.address is one for all brokers: leave out external.host and {id}" -}}
+{{- fail "external.address is a single address for all brokers. Remove external.host, and do not use {id} in the address" -}}
 {{- else if or (lt $port 1) (gt $port 65535) -}}
-{{- fail "external.address needs a port from 1 to 65535" -}}
+{{- fail (printf "external.address (%s) must have a port between 1 and 65535" $external.address) -}}
 {{- end -}}
 {{- else if eq $external.type "ClusterIP" -}}
-{{- fail "external.type ClusterIP needs external.address" -}}
+{{- fail "external.type ClusterIP requires external.address" -}}
 {{- else if and (eq $external.type "LoadBalancer") (not (contains "{id}" $external.host)) -}}
-{{- fail "external.host needs {id} for the type LoadBalancer, because each broker has an address of its own. For one address, set external.address" -}}
+{{- fail "external.host must contain {id} with external.type LoadBalancer, because each broker has its own address. To use a single address, set external.address" -}}
 {{- else if and (eq $external.type "NodePort") (gt (int (include "bayou.replicasMax" .)) 10) -}}
-{{- fail "external.type NodePort is for up to ten replicas: use LoadBalancer or external.address" -}}
+{{- fail "external.type NodePort supports at most ten replicas. Use the LoadBalancer type, or set external.address" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* For the spec of a Service that leads to any broker. Earlier versions of Kubernetes lack the field or have it turned off. */}}
+{{/* For the spec of a Service that routes to any broker. Before Kubernetes 1.31, the field is missing or disabled. */}}
 {{- define "bayou.trafficDistribution" -}}
 {{- if and .Values.zones.trafficDistribution (semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version) }}
-  {{- /* The same under its former name. */}}
+  {{- /* PreferClose is the older name of PreferSameZone. */}}
   trafficDistribution: {{ semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version | ternary "PreferClose" .Values.zones.trafficDistribution | quote }}
 {{- end }}
 {{- end -}}

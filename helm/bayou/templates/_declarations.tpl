@@ -3,7 +3,7 @@
 {{- if or .Values.image.digest (not (regexMatch `^v?0\.[0-5]\.` (toString .Values.image.tag))) }}true{{ end -}}
 {{- end -}}
 
-{{/* Whether the brokers take authorization.acls from the file. The setting acls in config or extraEnv overrides that value. */}}
+{{/* Whether the brokers take authorization.acls from the file. The acls setting in config or extraEnv overrides that value. */}}
 {{- define "bayou.declaresAcls" -}}
 {{- $isOverridden := hasKey .Values.config "acls" -}}
 {{- range .Values.extraEnv }}{{ if has .name (list "BAYOU_ACLS" "KAFKA_ACLS") }}{{ $isOverridden = true }}{{ end }}{{ end -}}
@@ -11,15 +11,15 @@
 {{- end -}}
 
 {{/*
-The file has another name while it is the source of ACLs. When an upgrade ends that, the pods that it has yet to replace miss their file and
-keep its ACLs. Under the same name, they would lose them all.
+The file has a different name while it is the source of ACLs. When an upgrade ends that, pods that are not yet replaced find their file
+missing, and keep the ACLs that they loaded. If the name stayed the same, they would lose all their ACLs.
 */}}
 {{- define "bayou.declarationsKey" -}}
 {{- if include "bayou.declaresAcls" . }}acls-and-{{ end }}declarations.yaml
 {{- end -}}
 
 {{/*
-These are variables, because pods of an earlier release read the new settings file during a rollout, and would refuse an unknown setting.
+These are environment variables, because pods of an earlier release read the new settings file during a rollout, and reject unknown settings.
 For such a pod, the settings file also keeps the ACLs. BAYOU_ACLS replaces them with an empty list.
 */}}
 {{- define "bayou.declarationsEnv" -}}
@@ -33,13 +33,13 @@ For such a pod, the settings file also keeps the ACLs. BAYOU_ACLS replaces them 
 {{- end }}
 {{- end -}}
 
-{{/* The settings whose change needs a restart. */}}
+{{/* The settings that require a restart when they change. */}}
 {{- define "bayou.fixedSettings" -}}
 {{- $settings := include "bayou.settings" . -}}
 {{- if include "bayou.declaresAcls" . }}{{ regexReplaceAll `(?m)^acls: .*\n` $settings "" }}{{ else }}{{ $settings }}{{ end -}}
 {{- end -}}
 
-{{/* The file of declarations. Each entry is one line of JSON. */}}
+{{/* The declarations file. Each entry is one line of JSON. */}}
 {{- define "bayou.declarations" -}}
 {{- $sections := pick .Values "topics" "schemas" "derived" "quotas" -}}
 {{- if include "bayou.declaresAcls" . }}{{ $_ := set $sections "acls" .Values.authorization.acls }}{{ end -}}
@@ -57,7 +57,7 @@ acls: []
 {{- end }}
 {{- end -}}
 
-{{/* The setting topic.declarations, for releases before 0.6.0. Values are written as JSON, so a text can contain any character. */}}
+{{/* The topic.declarations setting, for releases before 0.6.0. Values are written as JSON, so a string can contain any character. */}}
 {{- define "bayou.topicDeclarations" -}}
 {{- $lines := list -}}
 {{- range .Values.topics -}}
@@ -72,20 +72,20 @@ acls: []
 
 {{- define "bayou.validateDeclarations" -}}
 {{- if and (or .Values.schemas .Values.derived .Values.quotas) (not (include "bayou.readsDeclarations" .)) -}}
-{{- fail (printf "schemas, derived and quotas need Bayou 0.6.0, and image.tag is %s" .Values.image.tag) -}}
+{{- fail (printf "schemas, derived and quotas require Bayou 0.6.0 or later, but image.tag is %s" .Values.image.tag) -}}
 {{- end -}}
 {{- $names := dict -}}
 {{- range $topic := concat .Values.topics .Values.derived -}}
 {{- $key := replace "." "_" .name -}}
 {{- if hasKey $names $key -}}
-{{- fail (printf "topics has %s and %s: each topic, derived or not, needs a name of its own, in which . and _ count as the same" (get $names $key) .name) -}}
+{{- fail (printf "the topic names %s and %s collide. Each name in topics and derived must be unique, and . and _ count as the same character" (get $names $key) .name) -}}
 {{- end -}}
 {{- $_ := set $names $key .name -}}
 {{- range $name, $value := .configs -}}
-{{- /* Helm reads the numbers of a file as floats, which lose digits from 2^53 on. */ -}}
+{{- /* Helm parses numbers in a values file as floats, which lose precision at 2^53 and above. */ -}}
 {{- if kindIs "float64" $value -}}
 {{- if ge $value 9007199254740992.0 -}}
-{{- fail (printf "topics: put the value of %s of %s in quotes, because Helm rounds such a large number" $name $topic.name) -}}
+{{- fail (printf "topics: put the value of %s for topic %s in quotes, because Helm rounds numbers this large" $name $topic.name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -2,7 +2,7 @@
 {{- default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" -}}
 {{- end -}}
 
-{{/* 52: a StatefulSet adds a hash of ten characters to this name in a label that holds 63. */}}
+{{/* Truncated to 52 characters, because a StatefulSet appends a ten-character hash to this name in a label that is limited to 63. */}}
 {{- define "bayou.fullname" -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 52 | trimSuffix "-" -}}
@@ -57,13 +57,13 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- .Values.image.pullPolicy | default (ternary "Never" "IfNotPresent" (has .Values.image.repository (list "bayou" "localhost/bayou"))) -}}
 {{- end -}}
 
-{{/* Not the labels of the brokers, or their Services would lead to the pod of the test. */}}
+{{/* These differ from the broker labels, so that the broker Services do not select the test pod. */}}
 {{- define "bayou.testLabels" -}}
 app.kubernetes.io/name: {{ include "bayou.name" . | trunc 58 }}-test
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 
-{{/* OpenShift refuses ids outside the range of the namespace, unless an administrator has allowed them. Then pods exist that have them. */}}
+{{/* OpenShift rejects user and group ids outside the namespace's range, unless an administrator allows them. Existing pods with these ids show that. */}}
 {{- define "bayou.podSecurityContext" -}}
 {{- $context := .Values.podSecurityContext | default dict -}}
 {{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
@@ -76,7 +76,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- toYaml $context -}}
 {{- end -}}
 
-{{/* What all pods of the chart have in their spec. */}}
+{{/* Pod spec fields that all pods of the chart share. */}}
 {{- define "bayou.podSpec" -}}
 # Otherwise Kubernetes would set variables such as BAYOU_PORT, which look like settings.
 enableServiceLinks: false
@@ -96,7 +96,7 @@ tolerations:
 {{- end }}
 {{- end -}}
 
-{{/* The fields of a container that waits for the URLs in its args, and fails with the reason if one does not answer. */}}
+{{/* The fields of a container that waits for the URLs in its args, and fails with the reason if one does not respond. */}}
 {{- define "bayou.waitFor" -}}
 image: {{ include "bayou.image" . | quote }}
 imagePullPolicy: {{ include "bayou.pullPolicy" . }}
@@ -112,12 +112,12 @@ securityContext:
 {{- get .Values.config "shutdown.timeout.ms" | default 25000 | int64 -}}
 {{- end -}}
 
-{{/* What the grace period leaves for the drain, after the time of the stop and two seconds for starting the command. */}}
+{{/* The time available for draining: the grace period, minus the shutdown timeout and two seconds for starting the command. */}}
 {{- define "bayou.drainMs" -}}
 {{- sub (mul .Values.terminationGracePeriodSeconds 1000) (add (include "bayou.shutdownMs" .) 2000) -}}
 {{- end -}}
 
-{{/* The Secret with the keys of the store. Empty if the brokers use an identity. */}}
+{{/* The Secret with the object store credentials. Empty if the brokers use a workload or node identity. */}}
 {{- define "bayou.credentialsSecret" -}}
 {{- $credentials := .Values.store.credentials -}}
 {{- if $credentials.existingSecret -}}
@@ -145,7 +145,7 @@ securityContext:
 {{- end -}}
 {{- end -}}
 
-{{/* The settings file. It is written as JSON, which is valid YAML, distinguishes text from numbers, and prints no 1e+06. */}}
+{{/* The settings file. It is written as JSON, which is valid YAML, distinguishes strings from numbers, and avoids notation such as 1e+06. */}}
 {{- define "bayou.settings" -}}
 {{- $own := dict
   "http" (printf "0.0.0.0:%d" (int .Values.listeners.http.port))
@@ -206,48 +206,48 @@ securityContext:
 {{- include "bayou.validateBrokers" . -}}
 {{- $credentials := .Values.store.credentials -}}
 {{- if and $credentials.existingSecret (or $credentials.accessKeyId $credentials.secretAccessKey $credentials.sessionToken) -}}
-{{- fail "store.credentials: give existingSecret or the values themselves, not both" -}}
+{{- fail "store.credentials: set either existingSecret or the inline values (accessKeyId, secretAccessKey, sessionToken), not both" -}}
 {{- end -}}
 {{- if ne (empty $credentials.accessKeyId) (empty $credentials.secretAccessKey) -}}
-{{- fail "store.credentials: accessKeyId and secretAccessKey belong together" -}}
+{{- fail "store.credentials: accessKeyId and secretAccessKey must be set together" -}}
 {{- end -}}
 {{- if and $credentials.sessionToken (not $credentials.accessKeyId) -}}
-{{- fail "store.credentials: sessionToken needs accessKeyId and secretAccessKey" -}}
+{{- fail "store.credentials: sessionToken requires accessKeyId and secretAccessKey" -}}
 {{- end -}}
 {{- if and (not .Values.store.url) (or .Values.store.endpoint .Values.store.region (include "bayou.credentialsSecret" .)) -}}
-{{- fail "store: endpoint, region and credentials are for a bucket, and store.url is empty" -}}
+{{- fail "store.endpoint, store.region and store.credentials apply only to a bucket, but store.url is empty. Set store.url, or remove them" -}}
 {{- end -}}
 {{- include "bayou.checkStore" . -}}
 {{- include "bayou.checkStoreChange" . -}}
 {{- include "bayou.checkRollout" . -}}
 {{- include "bayou.checkScrapes" . -}}
 {{- if eq (int .Values.listeners.kafka.port) (int .Values.listeners.http.port) -}}
-{{- fail "listeners: kafka and http need different ports" -}}
+{{- fail (printf "listeners.kafka.port and listeners.http.port are both %d, but must be different ports" (int .Values.listeners.kafka.port)) -}}
 {{- end -}}
 {{- $protocol := .Values.listeners.kafka.protocol -}}
 {{- if ne (has $protocol (list "SSL" "SASL_SSL")) (not (empty (include "bayou.tlsSecret" .))) -}}
-{{- fail "tls.existingSecret belongs to the protocols SSL and SASL_SSL of listeners.kafka, and so does tls.certManager" -}}
+{{- fail (printf "listeners.kafka.protocol is %s. tls.existingSecret or tls.certManager is required for SSL and SASL_SSL, and not allowed for other protocols" $protocol) -}}
 {{- end -}}
 {{- if and .Values.tls.existingSecret .Values.tls.certManager.issuerRef -}}
-{{- fail "tls: give existingSecret or certManager, not both" -}}
+{{- fail "tls: set either existingSecret or certManager, not both" -}}
 {{- end -}}
 {{- if and .Values.authorization.acls (not .Values.authorization.enabled) -}}
-{{- fail "authorization.acls needs authorization.enabled" -}}
+{{- fail "authorization.acls requires authorization.enabled=true" -}}
 {{- end -}}
 {{- if and .Values.tls.clientCertificates (ne $protocol "SSL") -}}
-{{- fail "tls.clientCertificates is for the protocol SSL" -}}
+{{- fail (printf "tls.clientCertificates requires listeners.kafka.protocol SSL, but it is %s" $protocol) -}}
 {{- end -}}
 {{- if and .Values.users.existingSecret (not (hasPrefix "SASL_" $protocol)) -}}
-{{- fail "users.existingSecret is for the protocols SASL_PLAINTEXT and SASL_SSL" -}}
+{{- fail (printf "users.existingSecret requires listeners.kafka.protocol SASL_PLAINTEXT or SASL_SSL, but it is %s" $protocol) -}}
 {{- end -}}
 {{- if le (include "bayou.drainMs" . | int) 0 -}}
 {{- fail (printf "terminationGracePeriodSeconds (%d) must be more than two seconds longer than shutdown.timeout.ms (%s)" (int .Values.terminationGracePeriodSeconds) (include "bayou.shutdownMs" .)) -}}
 {{- end -}}
 {{- $budget := .Values.podDisruptionBudget -}}
 {{- if and $budget.enabled (eq (kindIs "invalid" $budget.minAvailable) (kindIs "invalid" $budget.maxUnavailable)) -}}
-{{- fail "podDisruptionBudget: give minAvailable or maxUnavailable, and set the other one to null" -}}
+{{- fail "podDisruptionBudget: set exactly one of minAvailable and maxUnavailable, and set the other one to null" -}}
 {{- end -}}
 {{- if and .Values.service.kafkaNodePort (eq .Values.service.type "ClusterIP") -}}
-{{- fail "service.kafkaNodePort needs service.type NodePort or LoadBalancer" -}}
+{{- fail "service.kafkaNodePort requires service.type NodePort or LoadBalancer" -}}
 {{- end -}}
 {{- end -}}

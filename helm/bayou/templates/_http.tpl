@@ -16,26 +16,26 @@
 {{- if and (eq .Values.listeners.kafka.protocol "PLAINTEXT") (not (regexMatch "(?i)ssl|sasl" (toJson $listeners))) }}true{{ end -}}
 {{- end -}}
 
-{{/* The value trial must not open a way around the authentication or encryption of the Kafka port. */}}
+{{/* The trial value must not allow clients to bypass the authentication or encryption of the Kafka port. */}}
 {{- define "bayou.isOpenTrial" -}}
 {{- if and .Values.trial (include "bayou.isKafkaOpen" .) }}true{{ end -}}
 {{- end -}}
 
-{{/* Why the brokers would refuse the scrapes of the ServiceMonitor. Empty if they would not. */}}
+{{/* The reason why the brokers would reject the ServiceMonitor's scrapes. Empty if they would accept them. */}}
 {{- define "bayou.scrapeProblem" -}}
 {{- $auth := include "bayou.setting" (list . "http.auth") -}}
 {{- $isPublic := not (has (include "bayou.setting" (list . "http.metrics.public")) (list "" "false" "0")) -}}
 {{- with .Values.serviceMonitor -}}
 {{- if and .enabled (not .addsCredentialsElsewhere) (has $auth (list "basic" "bearer")) (not (or $isPublic .basicAuth .authorization)) -}}
-With http.auth {{ $auth }}, Prometheus gets status 401. Set serviceMonitor.{{ ternary "basicAuth" "authorization" (eq $auth "basic") }}, or http.metrics.public in config (docs/KUBERNETES.md).
+http.auth is {{ $auth }}, so Prometheus gets status 401 when it scrapes the brokers. Set serviceMonitor.{{ ternary "basicAuth" "authorization" (eq $auth "basic") }}, or http.metrics.public in config (docs/KUBERNETES.md).
 {{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* A release that already has this problem can still be upgraded, and its notes name the problem. */}}
+{{/* A release that already has this problem can still be upgraded, and NOTES.txt reports the problem. */}}
 {{- define "bayou.checkScrapes" -}}
 {{- if and .Values.serviceMonitor.basicAuth .Values.serviceMonitor.authorization -}}
-{{- fail "serviceMonitor: give basicAuth or authorization, not both" -}}
+{{- fail "serviceMonitor: set either basicAuth or authorization, not both" -}}
 {{- end -}}
 {{- with $problem := include "bayou.scrapeProblem" . -}}
 {{- $endpoints := list -}}

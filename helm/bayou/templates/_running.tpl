@@ -1,11 +1,11 @@
-{{/* What depends on the release as it runs. helm template and Argo CD cannot read that. */}}
+{{/* Helpers that look up the installed release in the cluster. helm template and Argo CD cannot do such lookups. */}}
 
 {{/* The StatefulSet of the brokers as JSON, or {}. */}}
 {{- define "bayou.running" -}}
 {{- lookup "apps/v1" "StatefulSet" .Release.Namespace (include "bayou.fullname" .) | toJson -}}
 {{- end -}}
 
-{{/* Empty without a cluster. With one, the lookup of a list has fields even if it has no items. */}}
+{{/* Empty when rendering without a cluster connection. With one, a list lookup returns fields even if the list has no items. */}}
 {{- define "bayou.seesCluster" -}}
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end -}}
 {{- end -}}
@@ -14,7 +14,7 @@
 {{- lookup "v1" "ConfigMap" .Release.Namespace (include "bayou.fullname" .) | dig "data" "bayou.yaml" "{}" -}}
 {{- end -}}
 
-{{/* The variables of the brokers as a JSON list. */}}
+{{/* The environment variables of the running brokers as a JSON list. */}}
 {{- define "bayou.runningEnv" -}}
 {{- $env := list -}}
 {{- range include "bayou.running" . | fromJson | dig "spec" "template" "spec" "containers" list -}}
@@ -29,7 +29,7 @@
 
 {{/*
 With OrderedReady, a pod that is not ready keeps the others from being created, and is not replaced when its values are corrected.
-Without a cluster this is empty: a manifest without the field keeps the policy that Helm has set, and a new StatefulSet gets OrderedReady.
+Without a cluster connection this is empty: a manifest without the field keeps the policy that Helm has set, and a new StatefulSet gets OrderedReady.
 */}}
 {{- define "bayou.podManagementPolicy" -}}
 {{- $running := include "bayou.running" . | fromJson | dig "spec" "podManagementPolicy" "" -}}
@@ -42,8 +42,8 @@ Without a cluster this is empty: a manifest without the field keeps the policy t
 {{- end -}}
 
 {{/*
-With Parallel, Kubernetes at once removes surplus pods and replaces the highest one, even if no other is ready. Each later step waits for
-the pods above it, so only this first step can stop the last ready broker.
+With Parallel, Kubernetes immediately removes surplus pods and replaces the pod with the highest index, even if no other pod is ready.
+Each later step waits for the pods above it, so only this first step can stop the last ready broker.
 */}}
 {{- define "bayou.checkRollout" -}}
 {{- with $running := include "bayou.running" . | fromJson -}}
@@ -61,7 +61,7 @@ the pods above it, so only this first step can stop the last ready broker.
 {{- /* A user who asks for one broker accepts its restart. */ -}}
 {{- $untouched := ternary (max 1 (sub $wanted 1)) $wanted $restarts | int -}}
 {{- if and $ready (ge (first $ready | int) $untouched) -}}
-{{- fail (printf "this upgrade would stop every ready broker, because no pod before %s-%d is ready. Wait for such a pod, or add --set replicas=%d,autoscaling.enabled=false, so that a new broker starts first. To accept downtime, first upgrade with --set replicas=0,autoscaling.enabled=false" $running.metadata.name (first $ready) (add1 $count)) -}}
+{{- fail (printf "this upgrade would stop every ready broker, because no pod before %s-%d is ready. Wait until a pod with a lower index is ready, or add --set replicas=%d,autoscaling.enabled=false, so that a new broker starts first. To accept downtime, first upgrade with --set replicas=0,autoscaling.enabled=false" $running.metadata.name (first $ready) (add1 $count)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -71,7 +71,7 @@ the pods above it, so only this first step can stop the last ready broker.
 {{- regexReplaceAll `^(http://[^/]+):80$|^(https://[^/]+):443$` (lower . | trimAll "/") "${1}${2}" -}}
 {{- end -}}
 
-{{/* Takes (url, variables). The endpoint and the account of that store as JSON. One that comes from valueFrom is unknown, and empty. */}}
+{{/* Takes (url, variables). Returns the store's endpoint and account as JSON. A value from valueFrom is unknown, and returned empty. */}}
 {{- define "bayou.serverOf" -}}
 {{- $env := dict -}}
 {{- range last . }}{{ if or .value .valueFrom }}{{ $_ := set $env .name (get . "value") }}{{ end }}{{ end -}}
@@ -83,15 +83,15 @@ the pods above it, so only this first step can stop the last ready broker.
 {{- end -}}
 
 {{/*
-Refuses another store before Helm has changed the ConfigMap. Kubernetes would refuse other volume claims only afterwards, and a rolling
-restart would put two clusters behind one Service. While no broker is ready, as after a wrong first value, the store can change.
+Rejects a change of store before Helm updates the ConfigMap. Kubernetes would reject changed volume claims only afterwards, and a rolling
+restart would put two clusters behind one Service. The store can change while no broker is ready, for example to correct a wrong first value.
 */}}
 {{- define "bayou.checkStoreChange" -}}
 {{- with $running := include "bayou.running" . | fromJson -}}
 {{- $name := $running.metadata.name -}}
 {{- $hasClaims := not (empty $running.spec.volumeClaimTemplates) -}}
 {{- if ne $hasClaims (not (or $.Values.store.url $.Values.persistence.existingClaim)) -}}
-{{- fail (printf "this upgrade would change the store %s the volume of the StatefulSet, which Kubernetes does not allow. Topics do not move to another store. To begin there, install another release, or first run: kubectl -n %s delete statefulset %s" (ternary "from" "to" $hasClaims) $.Release.Namespace $name) -}}
+{{- fail (printf "this upgrade would change the store %s the volume of the StatefulSet, which Kubernetes does not allow. Existing topics are not migrated to the new store. To start over on the new store, install a separate release, or first run: kubectl -n %s delete statefulset %s" (ternary "from" "to" $hasClaims) $.Release.Namespace $name) -}}
 {{- else if and (not $hasClaims) (dig "status" "readyReplicas" 0 $running) -}}
 {{- $url := include "bayou.store" $ | trimSuffix "/" -}}
 {{- $env := concat (include "bayou.storeEnv" $ | fromYamlArray) ($.Values.extraEnv | default list) -}}
@@ -106,8 +106,8 @@ restart would put two clusters behind one Service. While no broker is ready, as 
 {{- $from := get $current $part -}}
 {{- $to := get $wanted $part -}}
 {{- if and $from $to (ne $from $to) -}}
-{{- $orElse := ternary (printf ". If both endpoints lead to the same store, and not to a copy, add --set store.sameStoreAt=%s" $to) "" (eq $part "endpoint") -}}
-{{- fail (printf "this upgrade would change the %s of running brokers from %s to %s. Topics do not move to another store. To begin there, install another release, or first stop the brokers by an upgrade with the former store and --set replicas=0,autoscaling.enabled=false%s" $part $from $to $orElse) -}}
+{{- $orElse := ternary (printf ". If both endpoints point to the same store, and not to a copy, add --set store.sameStoreAt=%s" $to) "" (eq $part "endpoint") -}}
+{{- fail (printf "this upgrade would change the %s of running brokers from %s to %s. Existing topics are not migrated to the new store. To start over on the new store, install a separate release, or first stop the brokers by upgrading with the old store and --set replicas=0,autoscaling.enabled=false%s" $part $from $to $orElse) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -2,7 +2,7 @@
 {{- default "/var/lib/bayou/store" .Values.store.url -}}
 {{- end -}}
 
-{{/* The source of the volume with the authority of the store. Empty without one. */}}
+{{/* The volume source for the object store's CA certificate. Empty if there is none. */}}
 {{- define "bayou.caVolume" -}}
 {{- $ca := .Values.store.ca -}}
 {{- $items := list (dict "key" $ca.key "path" "ca.crt") -}}
@@ -13,14 +13,14 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
 {{- end -}}
 {{- end -}}
 
-{{/* The Secret with the keys of S3. Empty without one. */}}
+{{/* The Secret with the S3 access keys. Empty if there is none. */}}
 {{- define "bayou.keysSecret" -}}
 {{- if not (hasPrefix "az://" .Values.store.url) -}}
 {{- include "bayou.credentialsSecret" . -}}
 {{- end -}}
 {{- end -}}
 
-{{/* The variables that lead the brokers to the store. */}}
+{{/* The environment variables with which the brokers connect to the object store. */}}
 {{- define "bayou.storeEnv" -}}
 {{- $secret := include "bayou.credentialsSecret" . -}}
 {{- $isAzure := hasPrefix "az://" .Values.store.url -}}
@@ -69,7 +69,7 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
 - name: AWS_SESSION_TOKEN
   valueFrom:
     secretKeyRef: { name: {{ $secret | quote }}, key: AWS_SESSION_TOKEN, optional: true }
-{{- /* Brokers prefer these files, which follow the Secret. The variables above serve older images. */}}
+{{- /* Brokers prefer these files, which are updated when the Secret changes. The variables above are for older images. */}}
 {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN" }}
 - name: {{ . }}_FILE
   value: /etc/bayou-store-keys/{{ . }}
@@ -77,7 +77,7 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
 {{- end }}
 {{- end -}}
 
-{{/* What the clouds read from the service account. */}}
+{{/* The service account annotations for each cloud provider's workload identity. */}}
 {{- define "bayou.identityAnnotations" -}}
 {{- with .Values.store.identity.aws.roleArn }}
 eks.amazonaws.com/role-arn: {{ . | quote }}
@@ -100,59 +100,59 @@ azure.workload.identity/use: "true"
 {{- end }}
 {{- end -}}
 
-{{/* Refuses values that belong to another kind of store, or that would have no effect. */}}
+{{/* Rejects values that apply to a different type of store, or that would have no effect. */}}
 {{- define "bayou.checkStore" -}}
 {{- $store := .Values.store -}}
 {{- with get .Values.config "lane.store" -}}
 {{- if not (and $store.url (regexMatch "^(s3|gs|az)://" .)) -}}
-{{- fail "config: lane.store must be a bucket, and needs store.url: a directory in a pod would lose acknowledged records" -}}
+{{- fail "config: lane.store must be a bucket (s3://, gs:// or az://), and requires store.url. A write-ahead log in a pod's directory would lose acknowledged records" -}}
 {{- end -}}
 {{- end -}}
 {{- with get .Values.config "backup.target" -}}
 {{- if not (regexMatch "^(s3|gs|az)://" .) -}}
-{{- fail "config: backup.target must be a bucket: a directory in a pod would be lost with it" -}}
+{{- fail "config: backup.target must be a bucket (s3://, gs:// or az://). Backups in a pod's directory would be lost with the pod" -}}
 {{- end -}}
 {{- end -}}
 {{- $secret := include "bayou.credentialsSecret" . -}}
 {{- if and $store.ca.existingSecret $store.ca.existingConfigMap -}}
-{{- fail "store.ca: give existingSecret or existingConfigMap, not both" -}}
+{{- fail "store.ca: set either existingSecret or existingConfigMap, not both" -}}
 {{- end -}}
 {{- if and (include "bayou.caVolume" .) (or (not $store.url) (hasPrefix "http://" $store.endpoint)) -}}
-{{- fail "store.ca is for a bucket in store.url that is reached by https://" -}}
+{{- fail "store.ca requires a bucket in store.url that is accessed over https://" -}}
 {{- end -}}
 {{- if ne (hasPrefix "az://" $store.url) (not (empty $store.account)) -}}
-{{- fail "store.account belongs to az:// in store.url, which needs it" -}}
+{{- fail "store.account is required if store.url starts with az://, and not allowed otherwise" -}}
 {{- end -}}
 {{- if and (hasPrefix "az://" $store.url) (or $store.region $store.credentials.accessKeyId) -}}
-{{- fail "store: region and accessKeyId are for s3://" -}}
+{{- fail "store.region and store.credentials.accessKeyId apply only to s3://, but store.url starts with az://" -}}
 {{- end -}}
 {{- if and (hasPrefix "gs://" $store.url) (or $store.endpoint $store.region $secret) -}}
-{{- fail "store: gs:// takes no endpoint, region or credentials, but a workload identity" -}}
+{{- fail "store.endpoint, store.region and store.credentials are not supported with a gs:// store.url. Remove them, and use a workload identity" -}}
 {{- end -}}
 {{- if and $store.advertisedEndpoint (not (hasPrefix "s3://" $store.url)) -}}
-{{- fail "store.advertisedEndpoint is for s3:// in store.url" -}}
+{{- fail "store.advertisedEndpoint requires a store.url that starts with s3://" -}}
 {{- end -}}
 {{- if .Values.tableCredentials.enabled -}}
 {{- if not (hasPrefix "s3://" $store.url) -}}
-{{- fail "tableCredentials is for s3:// in store.url" -}}
+{{- fail "tableCredentials requires a store.url that starts with s3://" -}}
 {{- else if not (or $store.endpoint .Values.tableCredentials.roleArn) -}}
-{{- fail "tableCredentials needs roleArn on AWS, or store.endpoint for another server" -}}
+{{- fail "tableCredentials requires tableCredentials.roleArn on AWS, or store.endpoint for other S3 servers" -}}
 {{- end -}}
 {{- end -}}
 {{- range $cloud, $scheme := dict "aws" "s3://" "gcp" "gs://" "azure" "az://" -}}
 {{- if compact (values (get $store.identity $cloud)) -}}
 {{- if not (hasPrefix $scheme $store.url) -}}
-{{- fail (printf "store.identity.%s is for %s in store.url" $cloud $scheme) -}}
+{{- fail (printf "store.identity.%s requires a store.url that starts with %s" $cloud $scheme) -}}
 {{- else if $secret -}}
-{{- fail "store: give an identity or credentials, not both" -}}
+{{- fail "set either store.identity or store.credentials, not both" -}}
 {{- else if not $.Values.serviceAccount.create -}}
-{{- fail "store.identity needs serviceAccount.create: annotate your own service account instead, and for Azure set podLabels" -}}
+{{- fail "store.identity requires serviceAccount.create=true. To use your own service account, annotate it yourself instead, and on Azure also set podLabels" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* For the spec of the StatefulSet that has the volume data. */}}
+{{/* For the spec of the StatefulSet that has the data volume. */}}
 {{- define "bayou.volumeClaims" -}}
 volumeClaimTemplates:
   - metadata:

@@ -16,7 +16,7 @@ spec:
       pods:
         metric: { name: {{ .metric | quote }} }
         target: { type: AverageValue, averageValue: {{ mul .busyPercent 10 }}m }
-  # The metric is a mean of five minutes, and topics need time to move, so each step must show before the next one.
+  # The metric is a five-minute average, and topics take time to move, so each scaling step must take effect before the next one.
   behavior:
     scaleUp:
       policies: [{ type: Percent, value: 100, periodSeconds: 300 }]

@@ -4,7 +4,7 @@
 {{- $external := $.Values.external }}
 {{- $pod := printf "%s-%d" (include "bayou.fullname" $) $id }}
 ---
-# The address of one broker for clients outside the cluster. A broker that drains is not ready, and must still send its clients on.
+# The address of one broker for clients outside the cluster. A draining broker is not ready, but must stay reachable to redirect its clients.
 apiVersion: v1
 kind: Service
 metadata:

@@ -31,7 +31,7 @@ spec:
   secretName: {{ include "bayou.tlsSecret" . }}
   issuerRef:
     {{- toYaml .Values.tls.certManager.issuerRef | nindent 4 }}
-  # Java refuses some certificates without a subject.
+  # Java rejects some certificates without a subject.
   subject:
     organizations: [{{ $name | quote }}]
   dnsNames: {{ uniq $names | toJson }}

@@ -1,6 +1,6 @@
 {{- include "bayou.completeValues" . -}}
 {{- include "bayou.validateDeclarations" . -}}
-# Exists also without declarations, so that the first one restarts no pod.
+# Created even if there are no declarations, so that adding the first one does not restart any pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -9,7 +9,7 @@ metadata:
     {{- include "bayou.labels" . | nindent 4 }}
 data:
   {{- if include "bayou.declaresAcls" . }}
-  # For pods from before authorization was enabled, which would refuse ACLs.
+  # For pods that started before authorization was enabled, which would reject ACLs.
   declarations.yaml: "{}"
   {{- end }}
   {{ include "bayou.declarationsKey" . }}: |

@@ -1,7 +1,7 @@
 {{- include "bayou.completeValues" . -}}
 {{- $external := .Values.external }}
 {{- if and $external.enabled $external.address }}
-# The one address for clients outside the cluster. It leads to any broker that is ready, which passes requests on to the leaders.
+# The single address for clients outside the cluster. It routes to any ready broker, which forwards requests to the partition leaders.
 apiVersion: v1
 kind: Service
 metadata:

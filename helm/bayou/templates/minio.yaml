@@ -75,7 +75,7 @@ spec:
   {{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
-# The keys may be public, so only the brokers can connect.
+# The access keys may be the publicly known defaults, so only the brokers are allowed to connect.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -11,7 +11,7 @@
 {{- end }}
 {{- end }}
 {{- if $unknown }}
-{{- fail (printf "prometheusRule.without: files/alerts.yaml has no alert %s" (join ", " $unknown)) }}
+{{- fail (printf "prometheusRule.without: unknown alert %s. See files/alerts.yaml for the alert names" (join ", " $unknown)) }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -1,5 +1,5 @@
 {{- include "bayou.completeValues" . -}}
-# The address for the first connection of clients. The broker then returns its advertised address.
+# The bootstrap address for clients. The broker then returns its advertised address.
 apiVersion: v1
 kind: Service
 metadata:

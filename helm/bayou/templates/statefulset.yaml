@@ -9,7 +9,7 @@ metadata:
     # Tells the next upgrade whether it restarts the pods.
     checksum/pods: {{ include "bayou.podChecksum" . }}
 spec:
-  # A StatefulSet starts a pod again only when it is gone. If it is wrong about that, fencing in the store still holds.
+  # A StatefulSet replaces a pod only after the old one is gone. Even if the old one is still running, fencing in the object store stops its writes.
   {{- with include "bayou.replicas" . }}
   replicas: {{ . }}
   {{- else }}
@@ -58,7 +58,7 @@ spec:
       priorityClassName: {{ . | quote }}
       {{- end }}
       {{- if .Values.minio.enabled }}
-      # A broker exits if it finds no store, and Kubernetes would start it again only after growing pauses.
+      # A broker exits if the store is unreachable, and Kubernetes would restart it only with increasing backoff (CrashLoopBackOff).
       initContainers:
         - name: wait-for-minio
           {{- include "bayou.waitFor" . | nindent 10 }}
@@ -70,7 +70,7 @@ spec:
         - name: bayou
           image: {{ include "bayou.image" . | quote }}
           imagePullPolicy: {{ include "bayou.pullPolicy" . }}
-          # Without the flags of the image, so that all settings come from the file. bin/bayou.js sets the size of the heap.
+          # Omits the image's default flags, so that all settings come from the file. bin/bayou.js sets the heap size.
           command: [node, --max-semi-space-size=16, --semi-space-growth-factor=1, dist/src/main.js]
           args: [serve, --config, /etc/bayou/bayou.yaml]
           {{- if not $directory }}
@@ -176,7 +176,7 @@ spec:
         - name: declarations
           configMap:
             name: {{ include "bayou.fullname" . }}-declarations
-        # For SQL. Settings limit what queries put there; a sizeLimit would evict the broker instead.
+        # Scratch space for SQL. Broker settings limit how much queries write here; a sizeLimit would evict the pod instead.
         - name: scratch
           emptyDir: {}
         {{- with include "bayou.tlsSecret" . }}

@@ -1,11 +1,11 @@
 {{- include "bayou.completeValues" . -}}
 {{- /*
-The first release cannot share its store, and a StatefulSet adds pods before it replaces any. Pod 1 would convert the store, the old broker
-in pod 0 could never be ready again, and Kubernetes would wait for it forever.
+A broker of Bayou's first release cannot share its store with other brokers, and a StatefulSet adds pods before it replaces any. Pod 1 would
+convert the store, the old broker in pod 0 could never become ready again, and Kubernetes would wait for it forever.
 
 So this hook removes that StatefulSet before the upgrade: Helm deletes an object that has the name of a hook, and afterwards the hook. The
-upgrade then creates the StatefulSet anew, whose pod 0 starts when the old one has stopped. The pods of the first release are those that
-have an object store and do not drain.
+upgrade then recreates the StatefulSet, whose pod 0 starts after the old one has stopped. Pods of the first release are recognized by
+having an object store but no preStop drain hook.
 */ -}}
 {{- $name := include "bayou.fullname" . }}
 {{- if and .Release.IsUpgrade (gt (int (include "bayou.replicasMax" .)) 1) }}

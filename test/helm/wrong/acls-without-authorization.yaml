@@ -1,2 +1,2 @@
-# expect: authorization\.acls needs
+# expect: authorization\.acls requires
 authorization: { acls: ['TOPIC:LITERAL:a ALLOW READ * User:b'] }

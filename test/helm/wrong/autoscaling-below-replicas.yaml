@@ -1,4 +1,4 @@
-# expect: autoscaling needs replicas from 1 to autoscaling.maxReplicas
+# expect: with autoscaling, replicas \(\d+\) must be between 1 and autoscaling.maxReplicas
 replicas: 5
 store: { url: s3://lake }
 autoscaling: { enabled: true, maxReplicas: 4 }

@@ -1,2 +1,2 @@
-# expect: store.account belongs to az://
+# expect: store.account is required if store.url starts with az://
 store: { url: az://lake }

@@ -1,2 +1,2 @@
-# expect: belong together
+# expect: must be set together
 store: { url: s3://bayou, credentials: { accessKeyId: b } }

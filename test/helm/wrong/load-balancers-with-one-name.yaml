@@ -1,2 +1,2 @@
-# expect: external.host needs
+# expect: external.host must contain
 { store: { url: s3://lake }, external: { enabled: true, host: kafka.example.com } }

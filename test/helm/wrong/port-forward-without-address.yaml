@@ -1,2 +1,2 @@
-# expect: ClusterIP needs external.address
+# expect: ClusterIP requires external.address
 { store: { url: s3://lake }, external: { enabled: true, type: ClusterIP } }

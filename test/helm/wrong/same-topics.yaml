@@ -1,2 +1,2 @@
-# expect: topics has a.b and a_b
+# expect: topic names a.b and a_b collide
 topics: [{ name: a.b }, { name: a_b }]

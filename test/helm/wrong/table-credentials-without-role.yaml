@@ -1,3 +1,3 @@
-# expect: tableCredentials needs roleArn
+# expect: tableCredentials requires tableCredentials.roleArn
 store: { url: 's3://lake' }
 tableCredentials: { enabled: true }

@@ -1,2 +1,2 @@
-# expect: tableCredentials is for s3
+# expect: tableCredentials requires a store.url that starts with s3
 tableCredentials: { enabled: true }

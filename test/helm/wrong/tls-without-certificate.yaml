@@ -1,2 +1,2 @@
-# expect: tls\.existingSecret belongs to the protocols
+# expect: tls\.existingSecret or tls\.certManager is required for SSL
 listeners: { kafka: { protocol: SSL } }

@@ -1,3 +1,3 @@
-# expect: For a MinIO that exists, leave out minio.enabled
+# expect: To use an existing MinIO server, remove minio.enabled
 minio: { enabled: true }
 store: { url: 's3://lake/prod' }

@@ -1,2 +1,2 @@
-# expect: has no alert BayouSleeps
+# expect: unknown alert BayouSleeps
 prometheusRule: { enabled: true, without: [BayouDown, BayouSleeps] }

@@ -10,7 +10,7 @@ metadata:
     {{- merge (include "bayou.testLabels" . | fromYaml) (include "bayou.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 4 }}
   annotations:
     helm.sh/hook: test
-    # The pod stays, for its log.
+    # The pod is kept after the test, so that its log can be read.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   restartPolicy: Never
