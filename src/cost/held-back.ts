@@ -41,7 +41,7 @@ export function namesOf({ clientId, clientHost }: Client): Pick<HeldBack, 'clien
 /** If the lane's pacing accounts for less than this fraction of the client's time, the store is the limit. */
 const PACED_PART_MIN = 0.15
 const IN_CLIENT =
-  'send more at a time: in kafkajs, many messages in one send, or no idempotent; in Java, batch.size=1000000; elsewhere, no wait after each record'
+  'send more records at a time: in kafkajs, pass many messages to each send() or turn off idempotent; in Java, set batch.size=1000000; in other clients, do not wait after each record'
 
 interface Costs {
   readonly config: Config
@@ -57,11 +57,16 @@ export function limitOf({ rounds, records, pacedMs }: Spell, ms: number, { confi
   const intervalMs = config['lane.interval.ms']
   const recordsPerSecond = (1000 * records) / ms
   const roundMs = ms / rounds
-  const message = `It waits ${Math.round(roundMs)} ms for each acknowledgement before it sends more, and gets ${Math.round(recordsPerSecond)} records a second. If it has more, they queue up in the client.`
+  const message = `The producer waits ${Math.round(roundMs)} ms for each acknowledgement before it sends more, which limits it to ${Math.round(recordsPerSecond)} records per second. Any further records queue up in the client.`
   if (pacedMs < ms * PACED_PART_MIN)
-    return { recordsPerSecond, remedy: 'client', message, advice: `The store is no faster. Let the client ${IN_CLIENT}.` }
+    return {
+      recordsPerSecond,
+      remedy: 'client',
+      message,
+      advice: `The limit is the latency of the object store. Make the client ${IN_CLIENT}.`,
+    }
   const speedUp = ms / Math.max(ms - pacedMs, rounds)
-  const gain = `for up to ${Math.round(recordsPerSecond * speedUp)} records a second. Or let the client ${IN_CLIENT}.`
+  const gain = `to allow up to ${Math.round(recordsPerSecond * speedUp)} records per second. Alternatively, make the client ${IN_CLIENT}.`
   const moreWrites = ((speedUp - 1) * monthSeconds * 1000) / roundMs
   const moreDollars = Math.ceil((moreWrites * (budgetPrices(providers).lane?.writes ?? 0)) / 1e7) * 10
   if (budget !== undefined && roundMs > 1.1 * intervalMs) {

@@ -125,12 +125,14 @@ export class WaitingConsumers {
     if (behindMs < Math.max(BEHIND_MS_MIN, BEHIND_COMMITS_MIN * waiting.commitMs)) return
     const lagRecords = sumOf(lags)
     const sentences = [
-      `It spends ${Math.round(100 * waiting.part)} % of its time waiting for offset commits, ${Math.round(waiting.commitMs)} ms for each.`,
+      `The consumer spends ${Math.round(100 * waiting.part)} % of its time waiting for offset commits, ${Math.round(waiting.commitMs)} ms per commit.`,
       `Its group ${groupId.slice(0, ID_LENGTH_MAX)} is ${lagRecords} records behind.`,
     ]
     if (waiting.recordsPerSecond !== null) {
       const seconds = (behindMs / 1000).toFixed(1)
-      sentences.push(`At its ${Math.round(recordsPerSecond)} records a second, its part of them takes at least ${seconds} s.`)
+      sentences.push(
+        `At ${Math.round(recordsPerSecond)} records per second, it needs at least ${seconds} s to process its share of that lag.`,
+      )
     }
     const advice = `${clientRemedy(client, lags.length)} ${brokerRemedy(memberId !== '', this.#deps.isBuffered(groupId))}`
     const message = sentences.join(' ')
@@ -160,19 +162,21 @@ function sumOf(lags: readonly PartitionLag[]): number {
 function clientRemedy({ clientSoftware, clientId }: Client, partitions: number): string {
   const kafkajs =
     partitions > 1
-      ? `In kafkajs, commit once for each batch, and give consumer.run the option partitionsConsumedConcurrently: ${partitions}.`
-      : 'In kafkajs, commit once for each batch, and raise maxBytesPerPartition.'
+      ? `In kafkajs, commit once per batch, and pass consumer.run() the option partitionsConsumedConcurrently: ${partitions}.`
+      : 'In kafkajs, commit once per batch, and raise maxBytesPerPartition.'
   const kafkaGo = 'In kafka-go, set CommitInterval in the ReaderConfig.'
-  const other = 'commit less often, or without waiting for the answer.'
+  const other = 'commit less often, or commit asynchronously.'
   const name = clientSoftware.name || (clientId ?? '')
-  if (name === 'apache-kafka-java') return 'In Java, commit once for each poll and raise max.poll.records, or use commitAsync.'
+  if (name === 'apache-kafka-java') return 'In Java, commit once per poll and raise max.poll.records, or use commitAsync.'
   if (name.startsWith('kafkajs')) return kafkajs
   if (name.includes('segmentio/kafka-go')) return kafkaGo
-  return clientSoftware.name === '' ? `${kafkajs} ${kafkaGo} Elsewhere, ${other}` : `Let the client ${other}`
+  return clientSoftware.name === '' ? `${kafkajs} ${kafkaGo} In other clients, ${other}` : `Make the client ${other}`
 }
 
 function brokerRemedy(isMember: boolean, isBuffered: boolean): string {
-  if (!isMember) return 'bayou.commit.durability=buffered helps only consumers that subscribe, and this one assigns its partitions itself.'
-  if (isBuffered) return 'Its commits are buffered, but still wait if they are the first of a partition, go back, or find the store slow.'
-  return 'Or set the group config bayou.commit.durability=buffered (for all groups: group.commit.durability), with which a crash of a broker can undo the last second of commits.'
+  if (!isMember)
+    return 'bayou.commit.durability=buffered helps only consumers that subscribe, and this one assigns its partitions manually.'
+  if (isBuffered)
+    return 'Its commits are already buffered, but a commit still waits if it is the first for a partition, if it moves the offset backwards, or if the object store is slow.'
+  return 'Alternatively, set the group config bayou.commit.durability=buffered (for all groups: group.commit.durability). A broker crash can then lose the last second of commits.'
 }

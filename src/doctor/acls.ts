@@ -6,8 +6,8 @@ import type { Finding } from './finding.ts'
 export function checkAcls(all: AclEntries): Finding[] {
   return idleAcls(all).map(({ reason, count, acls }) => {
     const others = count > acls.length ? `; and ${count - acls.length} more` : ''
-    const message = `These match no client, because ${reason}: ${acls.join('; ')}${others}.`
-    const advice = 'Create corrected ACLs, and delete these.'
+    const message = `These ACLs cannot match any client, because ${reason}: ${acls.join('; ')}${others}.`
+    const advice = 'Create corrected ACLs, then delete the listed ones.'
     return { id: 'security.idle-acls', severity: 'warning', subject: 'ACLs', message, advice }
   })
 }

@@ -12,14 +12,19 @@ const CONNECT_MS = 3000
 export function* checkAdvertised(endpoints: readonly BoundEndpoint[]): Generator<Finding> {
   for (const { name, address, advertised, oneAddress: told = advertised } of endpoints) {
     const finding = { id: 'address.advertised', subject: `listener ${name}` }
-    const facts = `It listens on ${formatAddress(address)} and sends clients to ${formatAddress(told)}`
+    const facts = `The listener is bound to ${formatAddress(address)} and advertises ${formatAddress(told)}`
     if (!isLoopback(address.host) && isLoopback(told.host)) {
       const advice =
-        'If clients run on other machines or in other containers, set advertise or advertised.listeners to a name that they reach.'
-      yield { ...finding, severity: 'warning', message: `${facts}, which is their own machine.`, advice }
+        'If clients run on other machines or in other containers, set advertise or advertised.listeners to a host name that they can reach.'
+      yield {
+        ...finding,
+        severity: 'warning',
+        message: `${facts}, a loopback address, so remote clients will try to connect to their own machine.`,
+        advice,
+      }
     } else if (isLoopback(address.host) && !isLoopback(told.host)) {
-      const advice = 'Unless a proxy on this machine forwards that address, set listen or listeners to an address that clients reach.'
-      yield { ...finding, severity: 'warning', message: `${facts}, but accepts connections only from its own machine.`, advice }
+      const advice = 'Unless a proxy on this machine forwards that address, set listen or listeners to an address that clients can reach.'
+      yield { ...finding, severity: 'warning', message: `${facts}, but it only accepts connections from the local machine.`, advice }
     } else yield ok(finding.id, finding.subject, `${facts}.`)
   }
 }
@@ -43,9 +48,9 @@ export function checkReachable(brokers: readonly (Address & { readonly id: numbe
       const [id, subject, address] = ['address.reachable', `broker ${broker.id}`, formatAddress(broker)]
       const problem = await whyUnreachable(broker)
       if (problem === null) return ok(id, subject, `${address} accepts connections from this machine.`)
-      const message = `Clients are sent to ${address}, which this machine cannot reach (${problem}).`
+      const message = `The broker advertises ${address}, which this machine cannot reach (${problem}).`
       const advice =
-        'If clients run here, set advertise or advertised.listeners to the host and port that they reach, such as the published port of a container, or put all brokers behind one.address.'
+        'If clients run on this machine, set advertise or advertised.listeners to a host and port that they can reach, such as the published port of a container. Alternatively, set one.address to serve all brokers through a single address.'
       return { id, severity: 'warning', subject, message, advice } as const
     }),
   )
@@ -55,7 +60,7 @@ function whyUnreachable({ host, port }: Address): Promise<string | null> {
   const socket = connect({ host, port, timeout: CONNECT_MS })
   return new Promise<string | null>(resolve => {
     socket.on('connect', () => resolve(null))
-    socket.on('timeout', () => resolve('no answer'))
+    socket.on('timeout', () => resolve('connection timed out'))
     socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
   }).finally(() => socket.destroy())
 }
@@ -63,7 +68,7 @@ function whyUnreachable({ host, port }: Address): Promise<string | null> {
 /** `cutFrom` has the ids of the brokers that the broker `nodeId` reaches only through the store. */
 export function checkCuts(nodeId: number, cutFrom: readonly number[]): Finding[] {
   if (cutFrom.length === 0) return []
-  const message = `The network does not connect it with broker ${cutFrom.join(', ')}. Requests between them go through the store, which is slow.`
+  const message = `This broker has no network connectivity to broker ${cutFrom.join(', ')}. Requests between them are relayed through the object store, which is slow.`
   const advice = 'Check the firewalls, network policies and routes between their advertised addresses, in both directions.'
   return [{ id: 'cluster.cut', severity: 'error', subject: `broker ${nodeId}`, message, advice }]
 }

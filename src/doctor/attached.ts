@@ -18,19 +18,31 @@ const OBJECTS_AT_ONCE = 4
 export async function checkOffsetLog(check: FileCheck, { name, location }: TopicRecord): Promise<Finding[]> {
   const { store, env } = check
   const about = { id: 'attached.offsets', subject: `topic ${name}` }
-  const advice = `Restore it from a copy. Otherwise delete ${location}/, restart its leader, and reset its groups: the rows are numbered anew.`
+  const advice = `Restore the object from a backup or an older object version. Otherwise delete ${location}/, restart the topic's leader, and reset the offsets of its consumer groups, because the rows get new offsets.`
   const log = new OffsetLog(store, env, location)
   try {
     await log.load()
   } catch (error) {
     if (!(error instanceof StoreError && (error.kind === 'invalid' || error.kind === 'unsupported'))) throw error
-    return [{ ...about, severity: 'error', message: sentence(`The offsets of its rows cannot be read: ${error.message}`), advice }]
+    return [
+      {
+        ...about,
+        severity: 'error',
+        message: sentence(`The offsets assigned to the rows of the attached table cannot be read: ${error.message}`),
+        advice,
+      },
+    ]
   }
   const findings = await checkEntries(store, { ...about, prefix: `${location}/log/`, format: 'json' })
   findings.push(...(await checkEntries(store, { ...about, prefix: offsetSnapshotPrefix(location), format: 'json', hasGaps: true })))
   if (log.version === 0) {
-    const message = `${location}/ has no offsets. If consumers have read this topic, their offsets may mean other rows from now on.`
-    findings.push({ ...about, severity: 'warning', message, advice: 'Restore the folder from a copy, or reset its groups.' })
+    const message = `${location}/ contains no row offsets. If consumers have already read this topic, their committed offsets may now point to different rows.`
+    findings.push({
+      ...about,
+      severity: 'warning',
+      message,
+      advice: "Restore the folder from a backup, or reset the offsets of the topic's consumer groups.",
+    })
   }
   await atOnce(OBJECTS_AT_ONCE, log.map.fold().added, async ({ key: path, offsets, isTombstones, first, last }) => {
     const id = isTombstones ? path : offsets

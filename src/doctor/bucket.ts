@@ -18,7 +18,8 @@ const lastingFolders = [...ownFolders].filter(name => !['probe', 'parcels', 'qua
 const archiveClasses: ReadonlySet<string> = new Set(['GLACIER', 'DEEP_ARCHIVE'])
 /** The rules for old versions that the manual and the receipts of erasures suggest. */
 const advisedRules = /^bayou-(lanes|parcels|probe|meta|erasures)$/
-const EXPIRY_ADVICE = 'Remove the rule, or limit it to noncurrent versions: see docs/STORES.md. Bayou deletes what it no longer needs.'
+const EXPIRY_ADVICE =
+  'Remove the rule, or limit it to noncurrent versions (see docs/STORES.md). Bayou itself deletes the objects that it no longer needs.'
 
 /** The rules and the clock, for a single run. */
 export async function checkBucket(store: ObjectStore, env: Env): Promise<Finding[]> {
@@ -40,7 +41,7 @@ export function checkClock(store: ObjectStore): Finding[] {
   const aheadMs = bucketOf(store)?.signs.clockAheadMs ?? 0
   if (Math.abs(aheadMs) < CLOCK_TOLERANCE_MS) return []
   const [minutes, side] = [Math.round(Math.abs(aheadMs) / 60_000), aheadMs > 0 ? 'ahead of' : 'behind']
-  const message = `The clock of this machine is about ${minutes} min ${side} that of the store.`
+  const message = `This machine's clock is about ${minutes} min ${side} the object store's clock.`
   const advice = 'Synchronize both clocks. Retention, backups and the deletion of unused files depend on them.'
   return [{ id: 'store.clock', severity: 'warning', subject: 'store', message, advice }]
 }
@@ -50,13 +51,21 @@ export function checkReplication(store: ObjectStore, sinceMs = -Infinity): Findi
   const [id, subject, signs] = ['store.replication', 'store', bucketOf(store)?.signs]
   if (signs === undefined || !signs.isReplicated) return []
   if (signs.newestReplicaMs <= sinceMs) {
-    const message = 'The bucket is replicated. Conditional writes do not hold across sites, and a replica is no backup.'
-    return [{ id, severity: 'info', subject, message, advice: 'Let all brokers use one site, without a load balancer that fails over.' }]
+    const message = 'The bucket is replicated. Conditional writes are not enforced across sites, and a replica is not a backup.'
+    return [
+      {
+        id,
+        severity: 'info',
+        subject,
+        message,
+        advice: 'Point all brokers at the same site, and do not use a load balancer that fails over to another site.',
+      },
+    ]
   }
   const message =
-    'The store has objects that were replicated from another site. It may lack the newest, and brokers at both sites would lose records.'
+    'The store contains objects that were replicated from another site. The newest objects may be missing, and running brokers at both sites would lose records.'
   const advice =
-    'Run brokers at one site only. To change sites, stop them, let the replication finish, and run bayou doctor --store STORE --verify.'
+    'Run brokers at one site only. To switch sites, stop the brokers, wait for replication to finish, and run bayou doctor --store STORE --verify.'
   return [{ id, severity: 'warning', subject, message, advice }]
 }
 
@@ -72,8 +81,9 @@ async function checkLifeCycle(bucket: BucketStore, store: ObjectStore): Promise<
   const oldest = harmful.length === 0 ? null : await oldestObject(store)
   return harmful.map(action => {
     const { rule, prefix, storageClass } = action
-    const what = `${storageClass === undefined ? 'deletes' : `moves to ${storageClass}`} the objects below ${bucket.url}/${prefix}`
-    return expiry(`The life-cycle rule "${rule}" ${what} ${whenOf(action, oldest)}. Topics and records are then lost.`)
+    const objects = `the objects under ${bucket.url}/${prefix}`
+    const what = storageClass === undefined ? `deletes ${objects}` : `moves ${objects} to ${storageClass}`
+    return expiry(`The lifecycle rule "${rule}" ${what} ${whenOf(action, oldest)}. Topics and records will be lost.`)
   })
 }
 
@@ -82,15 +92,15 @@ function unknownRules({ message }: StoreError): Finding {
     id: 'store.expiry',
     severity: 'info',
     subject: 'store',
-    message: sentence(`The rules of the bucket are not known: ${message}`),
-    advice: 'Make sure that no rule deletes current objects.',
+    message: sentence(`The bucket's lifecycle rules could not be read: ${message}`),
+    advice: 'Make sure that no lifecycle rule deletes current objects.',
   }
 }
 
 function whenOf({ prefix, when }: LifeCycleAction, oldest: ObjectMeta | null): string {
-  if ('atMs' in when) return `from ${dayOf(when.atMs)} on`
+  if ('atMs' in when) return `starting on ${dayOf(when.atMs)}`
   // S3 rounds up to the next midnight in UTC.
-  const first = oldest?.key.startsWith(prefix) === true ? `, the first on ${dayOf(oldest.modifiedMs + (when.days + 1) * DAY_MS)}` : ''
+  const first = oldest?.key.startsWith(prefix) === true ? `, starting on ${dayOf(oldest.modifiedMs + (when.days + 1) * DAY_MS)}` : ''
   return `${when.days} days after they were written${first}`
 }
 
@@ -115,7 +125,7 @@ async function announcedExpiries(bucket: BucketStore, store: ObjectStore): Promi
       const { key, atMs } = objects.reduce((a, b) => (b.atMs < a.atMs ? b : a))
       const where = `${bucket.url}/${key.split('/')[0]}/`
       if (objects.every(({ isAmbiguous }) => isAmbiguous)) return ambiguousExpiry(rule, where)
-      return expiry(`The life-cycle rule "${rule}" deletes objects below ${where} by ${dayOf(atMs)}. Topics and records are then lost.`)
+      return expiry(`The lifecycle rule "${rule}" deletes objects under ${where} by ${dayOf(atMs)}. Topics and records will be lost.`)
     },
   )
 }
@@ -125,8 +135,8 @@ function ambiguousExpiry(rule: string, where: string): Finding {
     id: 'store.expiry',
     severity: advisedRules.test(rule) ? 'info' : 'warning',
     subject: 'store',
-    message: `Ceph announces the life-cycle rule "${rule}" for ${where}, but not whether it deletes current objects or only old versions.`,
-    advice: 'Allow s3:GetLifecycleConfiguration, so that Bayou can read the rule.',
+    message: `Ceph reports that the lifecycle rule "${rule}" applies to ${where}, but not whether it deletes current objects or only noncurrent versions.`,
+    advice: 'Grant s3:GetLifecycleConfiguration, so that Bayou can read the rule.',
   }
 }
 
@@ -146,22 +156,26 @@ function dayOf(ms: number): string {
 /** Without rules for old versions, a versioned bucket keeps every segment and heartbeat, and charges for them. */
 async function checkVersions(bucket: BucketStore): Promise<Finding[]> {
   const [id, subject] = ['store.versions', 'store']
-  const advice = 'Let life-cycle rules expire noncurrent versions and delete markers: see docs/STORES.md.'
+  const advice = 'Add lifecycle rules that expire noncurrent versions and delete markers (see docs/STORES.md).'
   const lasting = await bucket.foldersWithLastingVersions(['lanes/', 'meta/']).catch(refusalOf)
   if (lasting === null) return []
   if (lasting instanceof StoreError) {
-    const message = sentence(`It is not known whether the bucket keeps old versions: ${lasting.message}`)
+    const message = sentence(`Could not determine whether the bucket keeps noncurrent versions: ${lasting.message}`)
     return [{ id, severity: 'info', subject, message, advice }]
   }
-  if (lasting.length === 0) return [ok(id, subject, 'The bucket has versions, and those of lanes/ and meta/ expire.')]
-  return [{ id, severity: 'warning', subject, message: `The bucket keeps all versions of ${lasting.join(' and ')} for good.`, advice }]
+  if (lasting.length === 0) return [ok(id, subject, 'Bucket versioning is enabled, and noncurrent versions under lanes/ and meta/ expire.')]
+  return [
+    { id, severity: 'warning', subject, message: `The bucket keeps all object versions under ${lasting.join(' and ')} forever.`, advice },
+  ]
 }
 
 /** MinIO rewrites the list of all versions of a key with each write. AWS does not. */
 async function checkPruning({ pruningRefusal: refusal, endpoint }: BucketStore): Promise<Finding[]> {
   if (refusal === null || /\.amazonaws\.com(\.cn)?$/.test(endpoint ?? '')) return []
-  const message = sentence(`Heartbeats and other hints collect versions, which slows MinIO down: ${refusal.message}`)
-  const advice = 'Allow s3:ListBucketVersions and s3:DeleteObjectVersion, and use a bucket without a default retention of Object Lock.'
+  const message = sentence(
+    `Old versions of heartbeats and other frequently overwritten objects cannot be deleted, which slows MinIO down: ${refusal.message}`,
+  )
+  const advice = 'Grant s3:ListBucketVersions and s3:DeleteObjectVersion, and use a bucket that has no default Object Lock retention.'
   return [{ id: 'store.versions', severity: 'warning', subject: 'store', message, advice }]
 }
 

@@ -31,12 +31,12 @@ const checks: readonly Check[] = [
     find({ batches, defaultSizeBatches, batchBytes, produceRequests }) {
       if (defaultSizeBatches < EVENTS_MIN || defaultSizeBatches < batches / 2 || batchBytes / batches > 20_000) return false
       const limit = (REQUESTS_IN_FLIGHT * batchBytes) / (produceRequests || batches) / WRITE_SECONDS / MB
-      return `Its batches end at about 16 KiB. With five requests in flight, that allows about ${limit.toFixed(1)} MB/s if a write to the store takes 50 ms.`
+      return `The producer's batches are capped at about 16 KiB. With five requests in flight, this limits throughput to about ${limit.toFixed(1)} MB/s if an object store write takes 50 ms.`
     },
     advice: {
       java: 'Set batch.size=1000000 and linger.ms=20 in the producer. Raise buffer.memory if it writes to more than 30 partitions.',
       librdkafka: 'Set linger.ms=20, and leave batch.size at 1000000.',
-      kafkajs: 'Pass more messages to each send, up to 1 MB.',
+      kafkajs: 'Pass more messages to each send() call, up to 1 MB.',
       'kafka-python': 'Set batch_size=1000000 and linger_ms=20.',
       other: 'Set batch.size=1000000 and linger.ms=20 in the producer.',
     },
@@ -50,10 +50,10 @@ const checks: readonly Check[] = [
       rate(batches) >= 10 &&
       records < 2 * batches &&
       batchBytes / batches < 8192 &&
-      `It sends ${Math.round(rate(batches))} batches a second with one record each. A producer that waits for each record can send only one for each write to the store.`,
+      `The producer sends ${Math.round(rate(batches))} batches per second with one record each. A producer that waits for every acknowledgement can send only one record per object store write.`,
     advice: {
-      kafkajs: 'Pass many messages to one send.',
-      'kafka-python': 'Set linger_ms=20, and do not call get or flush after each send.',
+      kafkajs: 'Pass many messages to each send() call.',
+      'kafka-python': 'Set linger_ms=20, and do not call get() or flush() after each send().',
       other: 'Set linger.ms=20, and do not wait or flush after each record.',
     },
   },
@@ -63,9 +63,9 @@ const checks: readonly Check[] = [
     find: ({ uncompressedBytes }, rate) =>
       uncompressedBytes >= 100 * MB &&
       rate(uncompressedBytes) >= MB &&
-      `It sends ${Math.round(rate(uncompressedBytes) / MB)} MB/s without compression, which the network and the write-ahead log carry in full.`,
+      `The producer sends ${Math.round(rate(uncompressedBytes) / MB)} MB/s uncompressed, which increases network traffic and the size of the write-ahead log.`,
     advice: {
-      kafkajs: 'Pass compression: CompressionTypes.GZIP to send.',
+      kafkajs: 'Pass compression: CompressionTypes.GZIP to send().',
       'kafka-python': "Set compression_type='zstd'.",
       other: 'Set compression.type=zstd or lz4 in the producer.',
     },
@@ -77,10 +77,11 @@ const checks: readonly Check[] = [
     find: ({ commits }, rate) =>
       commits >= EVENTS_MIN &&
       rate(commits) >= 5 &&
-      `It commits offsets ${Math.round(rate(commits))} times a second. Each commit waits for a write to the store, which may be charged.`,
+      `The consumer commits offsets ${Math.round(rate(commits))} times per second. Each commit waits for an object store write, which your provider may charge for.`,
     advice: {
-      kafkajs: 'It commits after each batch. Set autoCommit: false in run, and call commitOffsets every few seconds.',
-      'kafka-python': 'Set auto_commit_interval_ms=5000, and do not call commit for each record.',
+      kafkajs:
+        'By default, it commits after each batch. Set autoCommit: false in consumer.run(), and call commitOffsets() every few seconds.',
+      'kafka-python': 'Set auto_commit_interval_ms=5000, and do not call commit() for each record.',
       other: 'Set auto.commit.interval.ms=5000, and do not commit after each record.',
     },
   },
@@ -91,7 +92,7 @@ const checks: readonly Check[] = [
       transactions >= EVENTS_MIN &&
       rate(transactions) >= 2 &&
       records < 10 * transactions &&
-      `It ends ${Math.round(rate(transactions))} transactions a second with few records each. Each takes several writes to the store, one after the other.`,
+      `The producer completes ${Math.round(rate(transactions))} transactions per second with only a few records each. Each transaction needs several sequential object store writes.`,
     advice: { other: 'Put more records into each transaction. In Kafka Streams, set commit.interval.ms=1000.' },
   },
   {
@@ -101,22 +102,29 @@ const checks: readonly Check[] = [
       idleFetches >= EVENTS_MIN &&
       rate(idleFetches) >= 40 &&
       idleFetches > 0.9 * fetches &&
-      `It fetches ${Math.round(rate(fetches))} times a second, and gets next to nothing.`,
+      `The consumer sends ${Math.round(rate(fetches))} fetch requests per second, and most of them return little or no data.`,
     advice: {
       librdkafka: 'Set fetch.wait.max.ms=500, and fetch.min.bytes to at least 1.',
       kafkajs: 'Set maxWaitTimeInMs: 500, and minBytes to at least 1.',
       'kafka-python': 'Set fetch_max_wait_ms=500, and fetch_min_bytes to at least 1.',
-      other: 'Set fetch.max.wait.ms=500, and fetch.min.bytes to at least 1. New records still arrive at once.',
+      other: 'Set fetch.max.wait.ms=500, and fetch.min.bytes to at least 1. New records are still delivered immediately.',
     },
   },
   {
     id: 'client.connections',
     severity: 'warning',
     find({ connections, producerIds }, rate) {
-      if (producerIds >= EVENTS_MIN && rate(producerIds) >= 1) return `It starts ${Math.round(rate(producerIds))} producers a second.`
-      return connections >= 2 * EVENTS_MIN && rate(connections) >= 2 && `It opens ${Math.round(rate(connections))} connections a second.`
+      if (producerIds >= EVENTS_MIN && rate(producerIds) >= 1)
+        return `The client creates ${Math.round(rate(producerIds))} new producers per second.`
+      return (
+        connections >= 2 * EVENTS_MIN &&
+        rate(connections) >= 2 &&
+        `The client opens ${Math.round(rate(connections))} connections per second.`
+      )
     },
-    advice: { other: 'Create one client and keep it, instead of one for each message. Leave connections.max.idle.ms at some minutes.' },
+    advice: {
+      other: 'Create one client and reuse it, instead of creating one per message. Keep connections.max.idle.ms at several minutes.',
+    },
   },
   {
     id: 'client.metadata',
@@ -124,12 +132,12 @@ const checks: readonly Check[] = [
     find: ({ metadataRequests, connections }, rate) =>
       metadataRequests >= 5 * EVENTS_MIN + 2 * connections &&
       rate(metadataRequests) >= 10 &&
-      `It asks for metadata ${Math.round(rate(metadataRequests))} times a second.`,
+      `The client sends ${Math.round(rate(metadataRequests))} metadata requests per second.`,
     advice: {
-      librdkafka: 'Set topic.metadata.refresh.interval.ms=300000, and check that its topics exist.',
-      kafkajs: 'Set metadataMaxAge: 300000, and check that its topics exist.',
-      'kafka-python': 'Set metadata_max_age_ms=300000, and check that its topics exist.',
-      other: 'Set metadata.max.age.ms=300000, and check that its topics exist.',
+      librdkafka: 'Set topic.metadata.refresh.interval.ms=300000, and check that the topics it uses exist.',
+      kafkajs: 'Set metadataMaxAge: 300000, and check that the topics it uses exist.',
+      'kafka-python': 'Set metadata_max_age_ms=300000, and check that the topics it uses exist.',
+      other: 'Set metadata.max.age.ms=300000, and check that the topics it uses exist.',
     },
   },
 ]
@@ -160,7 +168,7 @@ export function checkHeldBack(clients: readonly (HeldBack & { readonly ageMs: nu
     id: 'client.held.back',
     severity: 'warning',
     subject: subjectOf(clientId, host),
-    message: `${message} This was last seen ${Math.round(ageMs / 1000)} s ago.`,
+    message: `${message} Last observed ${Math.round(ageMs / 1000)} s ago.`,
     advice,
   }))
 }

@@ -25,7 +25,7 @@ export type Checks = Readonly<Record<string, (scene: ContractScene) => Promise<v
 const CREATE_TRIES = 20
 
 export const contract: Checks = {
-  async 'reads back what was put, whole and by range'({ store, other }) {
+  async 'reads back written objects, in full and by range'({ store, other }) {
     await store.put('read/whole', [bytes('hello '), bytes(''), bytes('world')])
     assert.equal(text(await store.get('read/whole')), 'hello world')
     assert.equal(text(await store.getRange('read/whole', 0, 5)), 'hello')
@@ -37,7 +37,7 @@ export const contract: Checks = {
     assert.equal(text(await other.get('read/whole')), 'hello world')
   },
 
-  async 'returns null for what is not there'({ store }) {
+  async 'reports missing objects as not found'({ store }) {
     assert.equal(await store.get('absent/a'), null)
     assert.equal(await store.getRange('absent/a', 0, 10), null)
     assert.equal(await store.getRange('absent/a', 0, 0), null)
@@ -45,7 +45,7 @@ export const contract: Checks = {
     assert.deepEqual(await store.list('absent/'), [])
   },
 
-  async 'keeps empty objects'({ store, clock }) {
+  async 'stores empty objects'({ store, clock }) {
     assert.equal(await create(store, clock, 'empty/a', []), 'created')
     await store.put('empty/b', [bytes('')])
     assert.equal((await store.get('empty/a'))?.byteLength, 0)
@@ -54,7 +54,7 @@ export const contract: Checks = {
     assert.equal(await create(store, clock, 'empty/a', [bytes('x')]), 'exists')
   },
 
-  async 'creates once and refuses to create again'({ store, other, clock }) {
+  async 'accepts only the first conditional write of a key'({ store, other, clock }) {
     assert.equal(await create(store, clock, 'create/a', [bytes('one')]), 'created')
     assert.equal(await create(store, clock, 'create/a', [bytes('two')]), 'exists')
     assert.equal(await create(other, clock, 'create/a', [bytes('three')]), 'exists')
@@ -64,12 +64,12 @@ export const contract: Checks = {
     assert.equal(text(await store.get('create/a')), 'four')
   },
 
-  async 'refuses to create over what was put'({ store, clock }) {
+  async 'rejects a conditional write over an existing object'({ store, clock }) {
     await store.put('create/put', [bytes('one')])
     assert.equal(await create(store, clock, 'create/put', [bytes('two')]), 'exists')
   },
 
-  async 'has exactly one winner among concurrent creators'({ store, other, clock }) {
+  async 'accepts exactly one of several concurrent conditional writes'({ store, other, clock }) {
     for (let round = 0; round < 5; round++) {
       const key = `race/${round}/deep/er`
       const tries = Array.from({ length: 16 }, (_, i) => create(i % 2 === 0 ? store : other, clock, key, [bytes(`writer ${i}`)], true))
@@ -80,7 +80,7 @@ export const contract: Checks = {
     }
   },
 
-  async 'replaces by put'({ store, other }) {
+  async 'overwrites an object with an unconditional write'({ store, other }) {
     await store.put('replace/a', [bytes('a longer first version')])
     await store.put('replace/a', [bytes('second')])
     assert.equal(text(await other.get('replace/a')), 'second')
@@ -100,7 +100,7 @@ export const contract: Checks = {
     assert.ok(part !== null && big.subarray(999_999, 1_000_010).equals(part))
   },
 
-  async 'tells size and age'({ store }) {
+  async 'reports object size and modification time'({ store }) {
     await store.put('head/a', [bytes('12345')])
     const meta = await store.head('head/a')
     assert.equal(meta?.key, 'head/a')
@@ -123,7 +123,7 @@ export const contract: Checks = {
     assert.deepEqual(keysOf(await store.list('list/', { after: 'list/b/0', limit: 2 })), ['list/b/1', 'list/b/10'])
   },
 
-  async 'lists each object once in pages, also in folders whose names begin alike'({ store }) {
+  async 'lists each object exactly once across pages, even in folders with similar names'({ store }) {
     const keys = ['a-b/1', 'a-b/2', 'a.c', 'a/0', 'a/b/c', 'a/b0', 'a0/1', 'ab'].map(name => `alike/${name}`)
     for (const key of keys) await store.put(key, [bytes(key)])
     for (const pageObjects of [1, 2, 3]) {
@@ -143,7 +143,7 @@ export const contract: Checks = {
     assert.deepEqual(await store.list('pages/'), [])
   },
 
-  async 'deletes what is there and ignores what is not'({ store, other, clock }) {
+  async 'deletes existing objects and ignores missing ones'({ store, other, clock }) {
     await store.put('delete/a/b/c', [bytes('1')])
     await store.put('delete/d', [bytes('2')])
     await store.delete([])
@@ -155,12 +155,12 @@ export const contract: Checks = {
     assert.deepEqual(await other.list('delete/'), [])
   },
 
-  async 'survives creates and deletes in the same folder at the same time'({ store, other, clock }) {
+  async 'handles concurrent creates and deletes in the same folder'({ store, other, clock }) {
     await allEnded(Array.from({ length: 6 }, (_, id) => churn(id % 2 === 0 ? store : other, clock, id)))
     assert.deepEqual(await store.list('churn/'), [])
   },
 
-  async 'keeps keys with characters that URLs and shells mind'({ store, clock }) {
+  async 'supports keys with characters that are special in URLs and shells'({ store, clock }) {
     const keys = ['odd/a b+c%20d&e=f?g#h', "odd/'quoted'(1)*!~@:,;$", 'odd/äöü/日本', 'odd/partition=1/-x.parquet', 'odd/<a>&amp;"b"']
     for (const key of keys) {
       assert.equal(await create(store, clock, key, [bytes(key)]), 'created')
@@ -173,7 +173,7 @@ export const contract: Checks = {
     assert.deepEqual(await store.list('odd/'), [])
   },
 
-  async 'returns arrays that the caller may change'({ store }) {
+  async 'returns buffers that the caller may modify'({ store }) {
     await store.put('own/a', [bytes('abc')])
     const first = await store.get('own/a')
     const range = (await store.getRange('own/a', 0, 2))!
@@ -188,7 +188,7 @@ export const contract: Checks = {
  * but the other adapters have it.
  */
 export const exactOrder: Checks = {
-  async 'lists folders and all characters in the order of UTF-8 bytes'({ store }) {
+  async 'lists all keys and folders in UTF-8 byte order'({ store }) {
     const names = ['a', 'a-b', 'a.c', 'a/0', 'a/b/c', 'a0', 'b/1', 'b/10', 'b/2', 'partition=3/x', 'sp ace', 'é', '\u{ffee}', '\u{1f600}']
     for (const name of names.toReversed()) {
       if (name !== 'a') await store.put(`bytes/${name}`, [bytes(name)])
@@ -237,7 +237,7 @@ async function create(
     if (outcome.kind !== 'unknown') return outcome.kind
     const there = isRace && outcome.cause instanceof StoreError && outcome.cause.kind === 'throttled' ? await store.get(key) : null
     if (there !== null) return text(there) === text(joinBody(body)) ? 'created' : 'exists'
-    if (attempt === CREATE_TRIES) throw new StoreError('unavailable', `${key} got no clear answer: ${String(outcome.cause)}`)
+    if (attempt === CREATE_TRIES) throw new StoreError('unavailable', `the outcome of writing ${key} is unknown: ${String(outcome.cause)}`)
     await clock.sleep(50 * attempt)
   }
 }

@@ -21,8 +21,10 @@ const truncates: Finding = {
   id: 'debezium.truncate',
   severity: 'info',
   subject: 'Debezium',
-  message: 'By default it skips TRUNCATE, and the rows then stay in current. That shows only if one of their keys is inserted again.',
-  advice: 'Check that each connector has skipped.operations=none. ExtractNewRecordState drops truncates in any case.',
+  message:
+    'By default, Debezium skips TRUNCATE events, so the truncated rows remain in the current state (current.TOPIC). Bayou detects this only if one of their keys is inserted again.',
+  advice:
+    'Check that each connector has skipped.operations=none. The ExtractNewRecordState transform drops truncate events regardless of this setting.',
 }
 
 const alterations: Finding = {
@@ -30,17 +32,19 @@ const alterations: Finding = {
   severity: 'info',
   subject: 'Debezium',
   message:
-    'It sends no changes for the rows that ALTER TABLE rewrites, so older rows keep their values in current. There is no warning if ' +
-    'TYPE … USING keeps or widens the type, or if the last column is dropped and added again at once. JSON without schemas shows no ' +
-    'change of a type, and not always the default of a new column.',
-  advice: 'Send the rows again after such a statement (docs/CDC.md).',
+    'Debezium sends no change events for rows that ALTER TABLE rewrites, so older rows keep their old values in the current state (current.TOPIC). ' +
+    'Bayou cannot warn you if ' +
+    'TYPE … USING keeps or widens the type, or if the last column is dropped and immediately added again. JSON without schemas does not reveal ' +
+    'type changes, and does not always reveal the default value of a new column.',
+  advice: 'After such a statement, resend the rows with a snapshot (see docs/CDC.md).',
 }
 
 const unsigned: Finding = {
   id: 'debezium.unsigned',
   severity: 'info',
   subject: 'Debezium for MySQL and MariaDB',
-  message: 'By default it sends a BIGINT UNSIGNED of 2^63 or more as a negative number, and no message says that a column is unsigned.',
+  message:
+    'By default, Debezium sends BIGINT UNSIGNED values of 2^63 or more as negative numbers, and its messages do not indicate that a column is unsigned.',
   advice: 'Check that the connector has bigint.unsigned.handling.mode=precise.',
 }
 
@@ -48,7 +52,7 @@ const largeObjects: Finding = {
   id: 'debezium.lobs',
   severity: 'info',
   subject: 'Debezium for Oracle',
-  message: 'By default it does not read changes of CLOB, NCLOB and BLOB columns.',
+  message: 'By default, Debezium does not capture changes to CLOB, NCLOB and BLOB columns.',
   advice: 'Check that the connector has lob.enabled=true, and the default unavailable.value.placeholder.',
 }
 
@@ -56,8 +60,8 @@ const documents: Finding = {
   id: 'debezium.documents',
   severity: 'info',
   subject: 'Debezium for MongoDB',
-  message: 'It sends nothing for a dropped collection, whose documents then stay in current.',
-  advice: 'Send a truncate in that case (docs/CDC.md). Keep capture.mode=change_streams_update_full.',
+  message: 'Debezium sends no event when a collection is dropped, so its documents remain in the current state (current.TOPIC).',
+  advice: 'After dropping a collection, send a truncate event (see docs/CDC.md). Keep capture.mode=change_streams_update_full.',
 }
 
 /**
@@ -78,19 +82,20 @@ export function* checkChanges(name: string, signs: ChangeSigns, hasCurrentTable:
   const subject = `topic ${name}`
   // A current-state table reports missing keys among its own flaws, so they are reported here only if there is no such table.
   if (lacksKeys && !hasCurrentTable) {
-    const message = `Its changes have no key, so current.${name} lacks their rows.`
-    const advice = 'Give the table a primary key, or name unique columns in message.key.columns of the connector. Then take a new snapshot.'
+    const message = `The topic's change events have no key, so their rows are missing from current.${name}.`
+    const advice =
+      "Add a primary key to the source table, or list unique columns in the connector's message.key.columns. Then take a new snapshot."
     yield { id: 'debezium.key', severity: 'warning', subject, message, advice }
   } else if (!hasCurrentTable) {
     const message =
-      'It has the changes of a database, but no table with its rows. Large values that an UPDATE leaves alone are lost to SQL. ' +
-      `Other flaws show in the status only after a request for current.${name}, and only on the broker that answered it.`
-    const advice = `Run bayou topics alter ${name} -c bayou.value.format=auto -c bayou.current.table=true, or put both into topic.defaults.`
+      'The topic contains database change events, but has no current-state table. Without one, SQL queries miss large values that an UPDATE did not change. ' +
+      `Other differences from the source database are reported only after current.${name} has been queried, and only by the broker that served the query.`
+    const advice = `Run bayou topics alter ${name} -c bayou.value.format=auto -c bayou.current.table=true, or add both configs to topic.defaults.`
     yield { id: 'debezium.table', severity: 'info', subject, message, advice }
   }
   if (defaults.length > 0) {
     const setting = converter === 'JSON' ? 'replace.null.with.default=false' : 'ignore.default.for.nullables=true'
-    const message = `By default, the converter sends the default of a column in place of NULL: in ${namesOf(defaults)}.`
+    const message = `By default, the converter replaces NULL with the column's default value. Affected columns: ${namesOf(defaults)}.`
     yield {
       id: 'debezium.defaults',
       severity: 'info',
@@ -100,20 +105,20 @@ export function* checkChanges(name: string, signs: ChangeSigns, hasCurrentTable:
     }
   }
   if (lists.length > 0 && connectors.get(connector)?.nullsLargeLists === true) {
-    const message = `If an UPDATE leaves a value of over 2 kB alone, the connector sends NULL for it: in ${namesOf(lists)}.`
-    yield { id: 'debezium.large', severity: 'info', subject, message, advice: 'Check that the table has REPLICA IDENTITY FULL.' }
+    const message = `The connector sends NULL for a value larger than 2 kB if an UPDATE did not change it. Affected columns: ${namesOf(lists)}.`
+    yield { id: 'debezium.large', severity: 'info', subject, message, advice: 'Check that the source table has REPLICA IDENTITY FULL.' }
   }
   if (!connectors.has(connector)) {
-    const message = `Bayou does not know how the connector ${JSON.stringify(connector.slice(0, 100))} orders changes, so the order of the topic counts.`
+    const message = `Bayou does not know how the connector ${JSON.stringify(connector.slice(0, 100))} orders its change events, so it applies them in topic order.`
     const advice =
-      'A change that is sent again replaces newer ones until these follow. If the connector sends truncates, give the topic one partition.'
+      'A redelivered event overwrites newer changes until those are redelivered too. If the connector sends truncate events, use a topic with a single partition.'
     yield { id: 'debezium.connector', severity: 'info', subject, message, advice }
   }
   yield* settings.get(connector) ?? []
 }
 
 export function checkCurrentTable(name: string, flaws: readonly string[]): Finding[] {
-  return findingOfFlaws('debezium.rows', name, 'Its current state differs from its source', flaws)
+  return findingOfFlaws('debezium.rows', name, 'The current state differs from the source', flaws)
 }
 
 function namesOf(columns: readonly string[]): string {

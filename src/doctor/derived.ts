@@ -33,8 +33,8 @@ export async function checkChangeData(check: FileCheck, { name, location }: Topi
       for (const { path, size } of commit.cdc ?? []) {
         const key = `${location}/${decodePath(path)}`
         const defect = await defectOf(check, key, size)
-        const message = `${key} ${defect}. This costs no records, but readers of the change data feed cannot pass version ${version}.`
-        const advice = 'Restore it from a copy, or let them begin after that version.'
+        const message = `${key} ${defect}. No records are lost, but change data feed readers cannot read past version ${version}.`
+        const advice = 'Restore the file from a backup or an older object version, or start these readers after that table version.'
         if (defect !== null) findings.push({ id: 'table.changes', severity: 'warning', subject: `topic ${name}`, message, advice })
       }
     }
@@ -52,9 +52,9 @@ export async function checkIceberg(check: FileCheck, subject: string, location: 
   for (const folder of Object.values(icebergFolders).map(name => `${location}/${name}`)) {
     const problems = await icebergProblems(check, folder)
     if (problems.length > 0 && withRepair) await store.delete((await listAll(store, `${folder}/`)).map(({ key }) => key))
-    const advice = `${withRepair ? 'Its folder was deleted' : '--repair deletes its folder'}, and the next client of the catalog has it written anew.`
+    const advice = `${withRepair ? 'The Iceberg metadata folder was deleted' : 'Add --repair to delete the Iceberg metadata folder'}. It is regenerated the next time a client loads the table from the catalog.`
     for (const problem of problems) {
-      const message = `${problem}. This costs no records, but Iceberg readers fail.`
+      const message = `${problem}. No records are lost, but Iceberg readers will fail.`
       findings.push({ id: 'table.iceberg', severity: withRepair ? 'warning' : 'error', subject, message, advice })
     }
   }
@@ -67,7 +67,8 @@ async function icebergProblems({ store, env }: FileCheck, folder: string): Promi
     const newest = await new Publications(store, env, folder).newest()
     await atOnce(OBJECTS_AT_ONCE, Object.values(newest?.publication.bayou.parts ?? {}), async ({ name, bytes }) => {
       const found = await provingAbsence(store).head(`${folder}/${name}`)
-      if (found?.bytes !== bytes) problems.push(`${folder}/${name} ${found === null ? 'is missing' : `does not have ${bytes} bytes`}`)
+      if (found?.bytes !== bytes)
+        problems.push(`${folder}/${name} ${found === null ? 'is missing' : `does not have the expected size (${bytes} bytes)`}`)
     })
   } catch (error) {
     if (!(error instanceof StoreError && error.kind === 'invalid')) throw error
@@ -77,7 +78,7 @@ async function icebergProblems({ store, env }: FileCheck, folder: string): Promi
 }
 
 export function rebuildAdvice(location: string): string {
-  return `Restore it from a copy. Otherwise delete ${location}/: the next record has the table built again, from the records that the topic still has.`
+  return `Restore the object from a backup or an older object version. Otherwise delete ${location}/. When the next record arrives, the table is rebuilt from the records that the topic still retains.`
 }
 
 /** Checks the data files of a current-state table, and its notes file, which has recent deletes and waiting changes. Throws StoreError. */
@@ -85,13 +86,13 @@ export async function checkCurrentFiles(check: FileCheck, subject: string, locat
   const about = { id: 'table.current', subject }
   const { lost, unchecked } = await findLostFiles(check, { subject, location, hasOwnFiles: false }, first)
   const findings = lost.map(({ file, how }): Finding => {
-    const message = `${location}/${decodePath(file.path)} ${how}. It had the rows of ${file.records ?? 'some'} keys.`
+    const message = `${location}/${decodePath(file.path)} ${how}. The file contained the current rows for ${file.records ?? 'an unknown number of'} key${file.records === 1 ? '' : 's'}.`
     return { ...about, severity: 'error', message, advice: rebuildAdvice(location) }
   })
   const key = notesKeyOf(location, first.txns)
   const defect = key === null ? null : await defectOf(check, key)
   if (defect !== null && key === notesKeyOf(location, ((await check.load(location)) ?? first).txns)) {
-    const message = `${key} ${defect}. It had the recent deletes, and the changes that waited for an earlier one.`
+    const message = `${key} ${defect}. The file recorded recent deletes, and changes that were waiting for an earlier change to arrive.`
     findings.push({ ...about, severity: 'error', message, advice: rebuildAdvice(location) })
   }
   return [...unchecked, ...findings]

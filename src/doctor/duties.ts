@@ -14,12 +14,22 @@ export function checkDuties(duties: readonly DutyStatus[], nowMs: number): Findi
   return duties.flatMap(({ kind, subject: name, state, reason, since, failures }): Finding[] => {
     const subject = name === null ? kind : `${kind} ${name}`
     if (failures > FAILURES_USUAL) {
-      const advice = 'Remove the cause. It is tried again by itself.'
-      return [{ id: 'duty.failing', severity: 'warning', subject, message: sentence(`It has failed ${failures} times: ${reason}`), advice }]
+      const advice = 'Fix the cause. The task is retried automatically.'
+      return [
+        {
+          id: 'duty.failing',
+          severity: 'warning',
+          subject,
+          message: sentence(`This background task has failed ${failures} times: ${reason}`),
+          advice,
+        },
+      ]
     }
     // Links have findings of their own.
     if (state !== 'waiting' || kind === 'link' || nowMs - since < WAIT_USUAL_MS) return []
-    const message = sentence(`It has waited ${Math.floor((nowMs - since) / 60_000)} minutes, now for ${reason}`)
-    return [{ id: 'duty.waiting', severity: 'info', subject, message, advice: '/api/v1/duties lists all work in the background.' }]
+    const message = sentence(
+      `This background task has been pending for ${Math.floor((nowMs - since) / 60_000)} minutes, and is currently waiting for ${reason}`,
+    )
+    return [{ id: 'duty.waiting', severity: 'info', subject, message, advice: 'GET /api/v1/duties lists all background tasks.' }]
   })
 }

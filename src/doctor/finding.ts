@@ -1,4 +1,5 @@
 /** The result of a check. */
+import { shownFlaw } from '../../storage/delta/flaw-texts.ts'
 import { decodeFlaw } from '../../storage/old-formats/sentences.ts'
 import { capitalized } from '../config/capitalized.ts'
 import { withoutPasswords } from '../config/printable.ts'
@@ -28,9 +29,9 @@ export function ok(id: string, subject: string, message: string): Finding {
  */
 export function findingOfFlaws(id: string, topic: string, summary: string, flaws: readonly string[]): Finding[] {
   if (flaws.length === 0) return []
-  const parts = flaws.map(decodeFlaw)
+  const parts = flaws.map(shownFlaw).map(decodeFlaw)
   const message = `${summary}: ${parts.map(({ problem }) => problem).join('; ')}.`
-  const advice = `What helps: ${[...new Set(parts.map(({ remedy }) => remedy))].join('; ')}.`
+  const advice = `Suggested fix: ${[...new Set(parts.map(({ remedy }) => remedy))].join('; ')}.`
   return [{ id, severity: 'warning', subject: `topic ${topic}`, message, advice }]
 }
 
@@ -46,7 +47,11 @@ export function ordered(findings: readonly Finding[]): Finding[] {
     .flatMap(same => {
       // Findings of lost data are never left out, because a repair or a recovery gives up all of that data.
       if (same.length <= FINDINGS_PER_CHECK_MAX + 1 || ['table.file', 'table.end', 'lane.object'].includes(same[0]!.id)) return same
-      const more = { ...same[0]!, subject: 'others', message: `${same.length - FINDINGS_PER_CHECK_MAX} more findings of this kind.` }
+      const more = {
+        ...same[0]!,
+        subject: 'others',
+        message: `${same.length - FINDINGS_PER_CHECK_MAX} more findings of this kind are not shown.`,
+      }
       return [...same.slice(0, FINDINGS_PER_CHECK_MAX), { ...more, advice: null }]
     })
     .toSorted((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity))

@@ -19,7 +19,8 @@ import { recordsIn } from './lost-groups.ts'
 
 type Commit = GroupRecord & { readonly kind: 'offset' }
 
-const advice = 'Restore the missing records from a copy. Otherwise reset the group with bayou groups reset, before producers write again.'
+const advice =
+  "Restore the missing records from a backup. Otherwise reset the group's offsets with bayou groups reset before producers write again."
 
 /**
  * Returns the last offset commit of each group and partition. Returns none if the table of `__consumer_offsets` is damaged, which its own
@@ -58,7 +59,7 @@ export function groupsAhead({ journal, tableEnds }: LaneCheck, commits: readonly
     const ofShard = ends.get(shardIdOf(topic, partition))
     const end = Math.max(ofShard?.get(partition) ?? 0, tableEnds.get(topic.id)?.[partition] ?? 0)
     if (ofShard === undefined || value.offset <= end) continue
-    const message = `It has committed offset ${value.offset} of partition ${partition} of ${name}, which ends at ${end}. It will skip records or be reset.`
+    const message = `The group has committed offset ${value.offset} for partition ${partition} of ${name}, but the end offset is ${end}. Its consumers will skip records or have their offset reset.`
     findings.push({ id: 'group.ahead', severity: 'warning', subject: `group ${group}`, message, advice })
   }
   return findings.toSorted((a, b) => a.subject.localeCompare(b.subject))

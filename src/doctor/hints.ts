@@ -27,21 +27,21 @@ interface Kind {
 }
 
 const json = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes))
-const slowerStart = 'This costs only time at a start.'
+const slowerStart = 'No data is lost, but startup takes longer.'
 
 const kinds: readonly Kind[] = [
   { prefix: journalSnapshotPrefix, decode: decodeSnapshot, cost: slowerStart },
   {
     prefix: journalBasePrefix,
     decode: decodeSnapshot,
-    cost: 'This costs nothing while a snapshot or another base is intact.',
+    cost: 'This has no effect as long as another snapshot or base snapshot of the metadata journal is intact.',
     stays: true,
   },
   { prefix: schemaSnapshotPrefix, decode: (bytes, { clock }) => decodeSchemas(bytes, clock), cost: slowerStart },
   { prefix: stateSnapshotPrefix, decode: soundHeader, cost: slowerStart },
-  { prefix: tablePlacesKey, decode: json, cost: 'Until the next start, programs that read it may not find some tables.' },
-  { prefix: backupNotePrefix, decode: json, cost: 'The receipts of erasures do not name that backup.', stays: true },
-  { prefix: 'meta/erasures/', decode: json, cost: 'A restore may bring back the records of that erasure.', stays: true },
+  { prefix: tablePlacesKey, decode: json, cost: 'Until a broker next starts, programs that read this file may not find some tables.' },
+  { prefix: backupNotePrefix, decode: json, cost: 'Erasure receipts will not list that backup.', stays: true },
+  { prefix: 'meta/erasures/', decode: json, cost: 'Restoring a backup may bring back the records that this erasure removed.', stays: true },
 ]
 
 export interface HintCheck {
@@ -60,14 +60,19 @@ export async function checkHints({ store, env, state, withRepair }: HintCheck): 
       const bytes = await store.get(key)
       if (bytes === null || (await isIntact(() => decode(bytes, env)))) return
       if (withRepair && stays !== true) await store.delete([key])
-      const advice = stays === true ? 'Restore it from a copy if you have one.' : withRepair ? 'It was deleted.' : '--repair deletes it.'
+      const advice =
+        stays === true
+          ? 'Restore the object from a backup if you have one.'
+          : withRepair
+            ? 'The damaged object was deleted.'
+            : 'Add --repair to delete the damaged object.'
       findings.push({ ...about, message: `${key} is damaged. ${cost}`, advice })
     })
   for (const lane of state.incarnations.values())
     for (const key of await damagedCheckpoints(store, lane))
       findings.push({
         ...about,
-        message: `${key} is damaged. This costs nothing while another checkpoint of its lane is intact.`,
+        message: `${key} is damaged. This has no effect as long as another checkpoint of the same write-ahead log is intact.`,
         advice: null,
       })
   return findings

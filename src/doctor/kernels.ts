@@ -3,7 +3,7 @@ import type { Finding } from './finding.ts'
 
 export function checkKernels(nodeId: number, fault: string | null): Finding[] {
   if (fault === null) return []
-  const message = `Its fast code for typed columns was wrong (${fault}), and is off until a restart. Messages that it has stored or served before may be wrong.`
-  const advice = 'Set table.kernels.enable=false on all brokers before the next restart, and report the fault.'
+  const message = `The optimized WebAssembly code for typed columns produced a wrong result (${fault}), and is disabled until the broker restarts. Messages that this broker stored or served earlier may be corrupted.`
+  const advice = 'Set table.kernels.enable=false on all brokers before the next restart, and report this as a bug.'
   return [{ id: 'table.kernels', severity: 'error', subject: `broker ${nodeId}`, message, advice }]
 }

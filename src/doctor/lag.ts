@@ -14,8 +14,8 @@ export function checkLags(lags: readonly Lag[]): Finding[] {
   const { omitted } = exportedLags(lags)
   if (omitted.length === 0) return causes
   const active = omitted.filter(({ isActive }) => isActive).length
-  const message = `A broker has ${lags.length} pairs of group and topic, and exports the lag of ${LAG_SERIES_MAX}. No alert names the others, of which ${active} are active.`
-  const advice = 'Remove the groups that are no longer needed with bayou groups delete.'
+  const message = `A broker tracks consumer lag for ${lags.length} group/topic pairs, but exports individual metrics for only ${LAG_SERIES_MAX}. Alerts cannot identify the remaining pairs, of which ${active} are active.`
+  const advice = 'Delete unused consumer groups with bayou groups delete.'
   return [{ id: 'group.series', severity: 'info', subject: 'metrics', message, advice }, ...causes]
 }
 

@@ -20,7 +20,7 @@ export async function checkLaneStores(main: ObjectStore, url: string, env: Env, 
     return await withLaneStores(main, url, env, options, async stores => (await Promise.all(stores.map(check))).flat())
   } catch (error) {
     if (!(error instanceof LaneStoreError)) throw error
-    const message = sentence(`A broker would not start: ${error.message}`)
+    const message = sentence(`A broker would fail to start: ${error.message}`)
     return [{ id: 'store.lanes', severity: 'error', subject: 'lane store', message, advice: 'See docs/STORES.md.' }]
   }
 }

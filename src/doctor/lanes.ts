@@ -29,7 +29,8 @@ import type { Finding } from './finding.ts'
 
 const id = 'lane.object'
 const BYTES_AT_ONCE = 32 * 1024 * 1024
-const advice = 'Restore it from a copy. Otherwise the next leader gives up only these records; one that runs may still flush them.'
+const advice =
+  'Restore the object from a backup or an older object version. Otherwise these records, and no others, are lost when the next leader takes over. A leader that is still running may yet flush them to the table.'
 
 export interface LaneCheck {
   /** A view of the store that routes the keys of lanes to their lane stores. */
@@ -108,7 +109,7 @@ export async function checkLanes(check: LaneCheck, topics: readonly TopicRecord[
       }
     }
   }
-  return { findings: orFine(findings, ok(id, 'write-ahead log', 'All that a new leader would read is intact.')), ends }
+  return { findings: orFine(findings, ok(id, 'write-ahead log', 'All objects that a new leader needs for recovery are intact.')), ends }
 }
 
 /**
@@ -132,8 +133,12 @@ async function compareEnds(
       if (shardIdOf(topic, partition) !== shardId) continue
       const { logStart = 0, flushed = 0, end = 0 } = inLanes.get(partition) ?? {}
       if (before > end && lost.length === 0) {
-        const message = `Its table ends at offset ${before} of partition ${partition}, and the write-ahead log at ${end}: the newest segments are missing, with all records in them that are in no table.`
-        findings.push({ ...about, message, advice: 'Restore lanes/ from a copy. Otherwise the next leader goes on after a gap.' })
+        const message = `The end offset of partition ${partition} is ${before} in the table, but only ${end} in the write-ahead log. The newest log segments are missing, along with any of their records that had not been flushed to a table.`
+        findings.push({
+          ...about,
+          message,
+          advice: 'Restore lanes/ (the write-ahead log) from a backup. Otherwise the next leader continues after a gap in the offsets.',
+        })
       }
       if (Math.max(before, logStart) >= flushed) continue
       const tableEnd = tableEndOf((await tableOf(topic)) ?? undefined, topic.id, partition)
@@ -142,7 +147,7 @@ async function compareEnds(
       const version = (await tableOf(topic))?.version ?? Infinity
       const hasCopies = commits.some(commit => commit.shardId === shardId && commit.version === version + 1)
       const copies = hasCopies
-        ? ' The write-ahead log has copies of the newest commits, which the next leader repeats if their files are there.'
+        ? ' The write-ahead log has copies of the newest commits, which the next leader reapplies if their data files still exist.'
         : ''
       const message = `Offsets ${first} to ${last} of partition ${partition} were flushed, but the commits that added them to ${topic.location} are missing.${copies}`
       findings.push({ ...about, message, advice: remakeAdvice(topic.location) })
@@ -152,13 +157,13 @@ async function compareEnds(
 }
 
 export function remakeAdvice(location: string): string {
-  return `Restore it from a copy. Otherwise stop the brokers and delete ${location}/_delta_log/: the next start makes the table anew from the data files that are left.`
+  return `Restore the Delta log from a backup or from older object versions. Otherwise stop the brokers and delete ${location}/_delta_log/. At the next start, the table is rebuilt from the remaining data files.`
 }
 
 function findingOf({ lane, seq, reason }: LostObject): Finding {
   const key =
     lane === null ? '' : seq === null ? lanePrefix(lane.brokerId, lane.incarnation) : laneSegmentKey(lane.brokerId, lane.incarnation, seq)
-  const message = `${sentence(reason)} The newest records of a partition may have been there, too, which leaves no gap to find.`
+  const message = `${sentence(reason)} This object may also have contained the newest records of a partition. That loss leaves no offset gap, so it cannot be detected.`
   return { id, severity: 'error', subject: `write-ahead log ${key}`.trim(), message, advice }
 }
 
@@ -184,7 +189,7 @@ function partitionsOf({ partitions, batches, logStarts }: RecoveredState): Unflu
 function gapsOf({ logStart, flushed, batches }: Unflushed): Loss[] {
   return batches.flatMap(({ baseOffset }, at) => {
     const first = at === 0 ? Math.max(logStart, flushed) : batches[at - 1]!.lastOffset + 1
-    return first < baseOffset ? [{ first, last: baseOffset - 1, cause: 'their segment is lost' }] : []
+    return first < baseOffset ? [{ first, last: baseOffset - 1, cause: 'their write-ahead log segment is lost' }] : []
   })
 }
 

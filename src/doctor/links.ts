@@ -7,8 +7,8 @@ import type { Finding } from './finding.ts'
 const TOPICS_MAX = 20
 
 const advices: Partial<Record<LinkStatus['mirrors'][number]['state'], string>> = {
-  stopped: 'docs/MIGRATION.md says more about mirrors that stop.',
-  promoted: 'Give these clients the address of this cluster, and copy the records that only the source has.',
+  stopped: 'See docs/MIGRATION.md for how to handle a stopped mirror topic.',
+  promoted: 'Point the clients that still use the source cluster at this cluster, and copy over the records that exist only on the source.',
 }
 
 /** Returns no findings for a cluster without links. */
@@ -39,5 +39,5 @@ export function checkLinks(links: readonly LinkStatus[]): Finding[] {
       })),
     ]
   })
-  return links.length === 0 ? [] : [...orFine(findings, ok('link.source', 'links', 'No link has a problem.'))]
+  return links.length === 0 ? [] : [...orFine(findings, ok('link.source', 'links', 'All cluster links are healthy.'))]
 }

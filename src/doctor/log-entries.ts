@@ -42,15 +42,18 @@ export async function checkEntries(store: ObjectStore, { id, subject, prefix, fo
       (await store.head(keyOf(versions[at - 1]!))) === null
     )
       continue
-    problems.push(`${keyOf(first)} is missing${version - first > 1 ? `, and the ${version - first - 1} after it` : ''}`)
+    problems.push(
+      `${keyOf(first)} is missing${version - first > 1 ? `, along with the next ${version - first === 2 ? 'entry' : `${version - first - 1} entries`}` : ''}`,
+    )
   }
-  const cost = format === 'delta' ? 'but versions before the next checkpoint cannot be read' : 'while the snapshot after it is intact'
+  const cost =
+    format === 'delta' ? 'but table versions before the next checkpoint cannot be read' : 'as long as the following snapshot is intact'
   return problems.map(problem => ({
     id,
     severity: 'warning',
     subject,
-    message: `${problem}. This costs no records or state, ${cost}.`,
-    advice: 'Restore it from a copy if you have one.',
+    message: `${problem}. No records or state are lost, ${cost}.`,
+    advice: 'Restore the object from a backup if you have one.',
   }))
 }
 

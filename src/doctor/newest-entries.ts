@@ -17,7 +17,8 @@ import { schemaSnapshotPrefix, topicsFolder } from '../../storage/paths.ts'
 import type { TopicId } from '../../storage/types.ts'
 import type { Finding } from './finding.ts'
 
-const advice = 'Restore meta/ from a copy, or the cluster from a backup. A start here fails, or goes on without these entries.'
+const advice =
+  'Restore meta/ from a copy of the store, or restore the cluster from a backup. Otherwise a broker on this store either fails to start, or starts without these entries.'
 
 export interface EntryCheck {
   readonly store: ObjectStore
@@ -42,7 +43,7 @@ async function ofJournal({ store, journal }: EntryCheck): Promise<Finding[]> {
   const { version } = journal.state
   const later = named.flat().find(one => one.version > version)
   if (later === undefined) return []
-  const message = `${journalKey(version + 1)} and all after it are missing: ${later.key} belongs to entry ${later.version}. That costs the topics, configs, users and brokers that they recorded, and the records that only these brokers had.`
+  const message = `${journalKey(version + 1)} and all later entries of the metadata journal are missing: ${later.key} refers to entry ${later.version}. The topics, configs, users and brokers recorded in these entries are lost, and so are records that only those brokers held.`
   return [{ id: 'store.journal', severity: 'error', subject: 'store', message, advice }]
 }
 
@@ -60,7 +61,7 @@ async function unknownTables({ store, journal, load }: EntryCheck): Promise<Find
     const last = await store.get(journalKey(state.version))
     if (storedTopic(state, id) !== undefined || last === null) continue
     if (createdTime < decodeEntry(JSON.parse(new TextDecoder().decode(last)), state.version).atMs) continue
-    const message = `${journalKey(state.version + 1)} and all after it are missing: the journal lacks this topic, whose table is ${location}.`
+    const message = `${journalKey(state.version + 1)} and all later entries of the metadata journal are missing: the journal does not contain this topic, although its table exists at ${location}.`
     findings.push({ id: 'store.journal', severity: 'error', subject: `topic ${name}`, message, advice })
   }
   return findings
@@ -69,7 +70,7 @@ async function unknownTables({ store, journal, load }: EntryCheck): Promise<Find
 async function ofSchemas({ store }: EntryCheck): Promise<Finding[]> {
   const newest = (await numbered(store, schemaSnapshotPrefix)).at(-1)
   if (newest === undefined || (await provingAbsence(store).head(schemaLogKey(newest.version))) !== null) return []
-  const message = `${schemaLogKey(newest.version)} is missing, although ${newest.key} was written after it. Ids of schemas may be used again.`
+  const message = `${schemaLogKey(newest.version)} is missing, although ${newest.key} was written after it. Schema ids may be reused for different schemas.`
   return [{ id: 'store.schemas', severity: 'error', subject: 'store', message, advice }]
 }
 

@@ -27,7 +27,9 @@ export async function checkSchemas(store: ObjectStore, env: Env, withRepair: boo
     const isLoss = error instanceof StoreError && error.kind === 'invalid'
     if (isLoss && withRepair) return await giveUpEntries(store, env)
     const message = sentence(`The schema registry cannot be read: ${error.message}`)
-    const advice = isLoss ? 'Restore it from a copy, or give up that change with --verify --repair.' : 'See docs/DISASTER-RECOVERY.md.'
+    const advice = isLoss
+      ? 'Restore the object from a backup or an older object version. Otherwise run with --verify --repair to discard the registry change that it recorded.'
+      : 'See docs/DISASTER-RECOVERY.md.'
     return [{ ...about, severity: 'error', message, advice }]
   } finally {
     log.close()
@@ -57,8 +59,8 @@ async function giveUpEntries(store: ObjectStore, env: Env): Promise<Finding[]> {
     const entry: Entry = { v: formatVersion, commitId: env.uuid(), change: { kind: 'retired', id, hash: '' } }
     await store.put(key, [encodeChecked(entry)])
     state.apply(entry.change)
-    const message = `${key} ${found === null ? 'was missing' : 'was damaged'}, and the registry has given up its change. If that was a new schema and no import, it had the id ${id}, which no other one gets.`
-    findings.push({ ...about, severity: 'warning', message, advice: 'Register the schema again in the mode IMPORT, with this id.' })
+    const message = `${key} ${found === null ? 'was missing' : 'was damaged'}, so the registry change that it recorded was discarded. If that change registered a new schema (other than by import), the schema had id ${id}, which will not be reused.`
+    findings.push({ ...about, severity: 'warning', message, advice: 'Register the schema again with this id, in IMPORT mode.' })
   }
   return findings
 }

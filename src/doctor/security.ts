@@ -24,29 +24,33 @@ export function* checkSecurity(config: Config, isGiven: (name: SettingName) => b
     if (isLoopback(address.host)) continue
     const authenticates = protocol.startsWith('SASL') || (hasTls && own['ssl.client.auth'] === 'required')
     if (config['authorizer.class.name'] === '') {
-      const advice = 'Set authorizer.class.name, and allow each user what it needs with ACLs.'
-      const message = 'Every client that reaches it may read, write and delete all topics.'
-      if (authenticates) yield { ...warning('security.acls', subject, 'Every user may do everything.', advice), severity: 'info' }
-      else yield warning('security.authentication', subject, message, `Use the protocol SASL_SSL in listeners. ${advice}`)
+      const advice = 'Set authorizer.class.name, and use ACLs to grant each user only the permissions it needs.'
+      const message = 'Authentication is not required, so any client that can reach this listener can read, write and delete all topics.'
+      if (authenticates)
+        yield {
+          ...warning('security.acls', subject, 'Authorization is disabled, so every authenticated user has full access.', advice),
+          severity: 'info',
+        }
+      else yield warning('security.authentication', subject, message, `Use the SASL_SSL protocol in the listeners setting. ${advice}`)
     }
     if (hasTls) continue
     const sendsSecrets = authenticates && own['sasl.enabled.mechanisms'].some(mechanism => !mechanism.startsWith('SCRAM'))
-    const message = `${sendsSecrets ? 'Passwords, tokens and records' : 'Records'} cross the network without encryption.`
-    yield warning('security.encryption', subject, message, 'Use the protocol SASL_SSL or SSL in listeners.')
+    const message = `${sendsSecrets ? 'Passwords, tokens and records' : 'Records'} are sent over the network unencrypted.`
+    yield warning('security.encryption', subject, message, 'Use the SASL_SSL or SSL protocol in the listeners setting.')
   }
   yield* checkHttp(config, nowMs)
 }
 
 /** `warnings` are by setting. */
 export function checkLiterals(warnings: Readonly<Record<string, readonly string[]>>): Finding[] {
-  const advice = 'Correct the entry, unless it is meant as it is written.'
+  const advice = 'Correct the entry, unless it is meant literally.'
   return Object.entries(warnings).flatMap(([setting, all]) => all.map(one => warning('security.literal', setting, sentence(one), advice)))
 }
 
 /** A new password closes no connection, so that a planned rotation interrupts nothing. After a leak, that must not go unnoticed. */
 export function checkFormerLogins(nodeId: number, logins: readonly SignedIn[]): Finding[] {
   const advice =
-    'After a planned change, restart these clients with the new password. After a leak, remove the user, wait until this finding is gone, and add the user again.'
+    'After a planned rotation, restart these clients with the new password. If the old password has leaked, delete the user, wait until this finding disappears, and create the user again.'
   return Array.from(
     Map.groupBy(logins, ({ user }) => user),
     ([user, own]) => {
@@ -56,7 +60,7 @@ export function checkFormerLogins(nodeId: number, logins: readonly SignedIn[]): 
       return warning(
         'security.password',
         `user ${user}`,
-        `Broker ${nodeId} has ${connections} that signed in with a former password, from ${from}.`,
+        `Broker ${nodeId} has ${connections} that authenticated with an old password, from ${from}.`,
         advice,
       )
     },
@@ -69,30 +73,35 @@ function* checkHttp(config: Config, nowMs: number): Generator<Finding> {
   if (http !== null && hasTls) yield* checkCertificates(config, subject, nowMs)
   if (http === null || isLoopback(http.host)) return
   if (auth !== 'none') {
-    if (!hasTls) yield warning(id, subject, 'Passwords or tokens cross the network without encryption.', 'Set http.tls.')
+    if (!hasTls) yield warning(id, subject, 'Passwords or tokens are sent over the network unencrypted.', 'Set http.tls.')
   } else if (api === 'read' || api === 'write') {
-    const message = `Every client that reaches it may ${api === 'read' ? 'read records' : 'read records and change topics'} as User:ANONYMOUS.`
+    const message = `Any client that can reach the HTTP port can ${api === 'read' ? 'read records' : 'read records and change topics'} as User:ANONYMOUS.`
     yield warning(id, subject, message, 'Set http.auth, or set http.api to auto.')
   } else
     yield {
-      ...warning(id, subject, 'Every client that reaches it sees metrics and the names of topics.', 'Set http.auth.'),
+      ...warning(id, subject, 'Any client that can reach the HTTP port can see metrics and topic names.', 'Set http.auth.'),
       severity: 'info',
     }
 }
 
 function* checkCertificates(settings: Config, subject: string, nowMs: number): Generator<Finding> {
   const id = 'security.certificate'
-  const advice = 'Replace the certificate. The broker reads changed files without a restart.'
+  const advice = 'Replace the certificate. The broker reloads the files without a restart.'
   try {
     for (const { certificate } of tlsIdentities(readTlsFiles(settings), settings)) {
       const days = (certificate.validToDate.getTime() - nowMs) / DAY_MS
       const time = certificate.validToDate.toISOString()
-      if (days < 0) yield { id, severity: 'error', subject, message: `Its certificate expired at ${time}.`, advice }
-      else if (days < EXPIRY_DAYS) yield warning(id, subject, `Its certificate expires at ${time}.`, advice)
+      if (days < 0) yield { id, severity: 'error', subject, message: `The TLS certificate expired at ${time}.`, advice }
+      else if (days < EXPIRY_DAYS) yield warning(id, subject, `The TLS certificate expires at ${time}.`, advice)
     }
   } catch (error) {
     if (!(error instanceof SecuritySettingError)) throw error
-    yield warning(id, subject, sentence(error.message), 'Mend the files before the next start. The broker still uses the earlier ones.')
+    yield warning(
+      id,
+      subject,
+      sentence(error.message),
+      'Fix the TLS files before the next restart. The broker is still using the ones that it loaded earlier.',
+    )
   }
 }
 

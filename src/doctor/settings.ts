@@ -8,7 +8,7 @@ export function checkSettings(state: ClusterState): Finding[] {
     id: 'cluster.settings',
     severity: 'warning',
     subject: `setting ${setting}`,
-    message: `The brokers disagree: it is ${values}. Topics inherit it from their leader, so it can change with each move or failover.`,
-    advice: 'Give all brokers the same value, or set the config on the topics.',
+    message: `The value differs between brokers: ${values}. Topics inherit this setting from their leader, so it can change with every leader change or failover.`,
+    advice: 'Use the same value on all brokers, or set the corresponding config on each topic.',
   }))
 }

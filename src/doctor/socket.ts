@@ -35,7 +35,7 @@ export function doctorSocketPath(httpPort: number, parent = tmpdir()): string | 
 /** Returns the function that closes the socket. The caller must hold the HTTP port, so that an existing socket is that of a dead process. */
 export async function serveDoctor(path: string, examine: () => Promise<Examination>): Promise<() => void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
-  if (!(await isPrivate(dirname(path)))) throw new Error(`${dirname(path)} is not a private folder of this user`)
+  if (!(await isPrivate(dirname(path)))) throw new Error(`${dirname(path)} must be a directory that only this user can access`)
   await rm(path, { force: true })
   const sockets = new Set<Socket>()
   let running: Promise<Examination> | null = null
@@ -61,13 +61,13 @@ export async function serveDoctor(path: string, examine: () => Promise<Examinati
 export async function askOwnBroker(path: string): Promise<Examination | null> {
   if (!(await isPrivate(dirname(path)))) return null
   const socket = connect({ path, timeout: ANSWER_MS })
-  socket.on('timeout', () => socket.destroy(new Error('no response in time')))
+  socket.on('timeout', () => socket.destroy(new Error('the request timed out')))
   try {
     return (await json(socket)) as Examination
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ECONNREFUSED') return null
-    return failed(error instanceof SyntaxError ? new Error('it has closed the connection') : error)
+    return failed(error instanceof SyntaxError ? new Error('it closed the connection') : error)
   }
 }
 
@@ -78,6 +78,6 @@ async function isPrivate(folder: string): Promise<boolean> {
 
 function failed(error: unknown): Examination {
   const message = sentence(`The broker cannot run its checks: ${(error as Error).message}`)
-  const advice = 'Read its log. bayou doctor --store checks the store without it.'
+  const advice = 'Check the broker log. To check the object store without a broker, run bayou doctor --store STORE.'
   return { findings: [{ id: 'cluster.connection', severity: 'error', subject: 'connection', message, advice }], brokers: [] }
 }

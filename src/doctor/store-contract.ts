@@ -18,7 +18,7 @@ import { SIZE_ADVICE } from './store.ts'
 
 const REASON_LENGTH_MAX = 300
 const MIB = 1024 * 1024
-const UPLOAD_ADVICE = 'Without such uploads, merges write smaller files. On S3, allow s3:AbortMultipartUpload.'
+const UPLOAD_ADVICE = 'Without multipart uploads, file merges produce smaller files. On S3, grant s3:AbortMultipartUpload.'
 
 /** Throws StoreError if the objects cannot be deleted. */
 export async function checkContract(whole: ObjectStore, env: Env, onProgress: (text: string) => void): Promise<Finding[]> {
@@ -31,32 +31,32 @@ export async function checkContract(whole: ObjectStore, env: Env, onProgress: (t
       await check({ store, other: store, clock: env.clock })
     } catch (error) {
       if (!(error instanceof AssertionError || error instanceof StoreError)) throw error
-      const failed = `The check that it ${what} has failed`
+      const failed = `The store failed the check that it ${what}`
       const reason = error.message.replaceAll(/\s+/g, ' ').slice(0, REASON_LENGTH_MAX)
       findings.push(
         what in exactOrder
-          ? { id, severity: 'info', subject, message: `${failed}. Bayou does not rely on that.`, advice: null }
+          ? { id, severity: 'info', subject, message: `${failed}. Bayou does not rely on this behavior.`, advice: null }
           : {
               id,
               severity: 'error',
               subject,
               message: sentence(`${failed}: ${reason}`),
-              advice: 'See docs/STORES.md for stores that work.',
+              advice: 'See docs/STORES.md for compatible object stores.',
             },
       )
     }
   }
-  onProgress(`Checking that the store takes an object of ${mergedBytesMax / MIB} MiB`)
+  onProgress(`Checking that the store accepts an object of ${mergedBytesMax / MIB} MiB`)
   const refusal = await refusalOfLargest(store)
   if (refusal !== null) findings.push({ id, severity: 'error', subject, message: sentence(refusal), advice: SIZE_ADVICE })
-  onProgress('Checking that the store takes an upload in parts')
+  onProgress('Checking that the store accepts a multipart upload')
   const failure = await failureOfUpload(store)
   const keys: string[] = []
   for await (const page of listPages(store, '')) keys.push(...page.map(({ key }) => key))
   await store.delete(keys)
   const upload: Finding[] =
     failure === null ? [] : [{ id, severity: 'warning', subject, message: sentence(failure), advice: UPLOAD_ADVICE }]
-  return [...orFine(findings, ok(id, subject, `The store passes all ${Object.keys(contract).length} checks of the contract.`)), ...upload]
+  return [...orFine(findings, ok(id, subject, `The store passes all ${Object.keys(contract).length} compatibility checks.`)), ...upload]
 }
 
 /** Completes one upload in parts and aborts another, as merges do. Returns null if both work. */
@@ -76,10 +76,10 @@ async function failureOfUpload(store: ObjectStore): Promise<string | null> {
       throw error
     }
     const seam = await store.getRange(key, partBytes - 1, partBytes + 2)
-    return seam?.join() === '0,1' ? null : 'An upload in parts has not made the object of its parts'
+    return seam?.join() === '0,1' ? null : 'A multipart upload produced an object that does not match its parts'
   } catch (error) {
     if (!(error instanceof StoreError)) throw error
-    return `An upload in parts has failed: ${error.message}`
+    return `A multipart upload failed: ${error.message}`
   }
 }
 
@@ -96,10 +96,10 @@ async function refusalOfLargest(store: ObjectStore): Promise<string | null> {
         'largest',
         Array.from({ length: mib }, () => piece),
       )
-      return refusal && `${refusal}. It takes ${mib} MiB`
+      return refusal && `${refusal}. It accepts ${mib} MiB`
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
-      refusal = `Data files have up to ${mergedBytesMax / MIB} MiB, but the store took no object of ${mib} MiB: ${error.message}`
+      refusal = `Data files can be up to ${mergedBytesMax / MIB} MiB, but the store did not accept an object of ${mib} MiB: ${error.message}`
       if (!isTooLarge(error)) break
     }
   }

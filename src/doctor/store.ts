@@ -30,7 +30,7 @@ export async function checkStore(store: ObjectStore, env: Env): Promise<Finding[
 
 async function checkOnce(store: ObjectStore, env: Env): Promise<Finding[]> {
   const findings = await withTimeout(env.clock, TIMEOUT_MS, tryRequests(store, env))
-  return findings ?? [storeFailure(new StoreError('timeout', `no answer within ${TIMEOUT_MS / 1000} s`), store.description)]
+  return findings ?? [storeFailure(new StoreError('timeout', `no response within ${TIMEOUT_MS / 1000} s`), store.description)]
 }
 
 async function tryRequests(store: ObjectStore, env: Env): Promise<Finding[]> {
@@ -79,30 +79,32 @@ export async function checkFolderSync({ url }: Pick<ObjectStore, 'url'>): Promis
 }
 
 function latency(writeMs: number, readMs: number): Finding {
-  const message = `A write takes ${writeMs.toFixed(1)} ms and a read ${readMs.toFixed(1)} ms. Each acknowledgement waits for one write.`
+  const message = `A write takes ${writeMs.toFixed(1)} ms and a read ${readMs.toFixed(1)} ms. Each produce acknowledgement waits for one write.`
   if (writeMs < SLOW_WRITE_MS) return ok('store.latency', 'store', message)
-  const advice = 'Run the brokers in the region of the bucket, or use a faster store. Larger batches keep the throughput up.'
+  const advice =
+    'Run the brokers in the same region as the bucket, or use a faster store. Larger producer batches help to maintain throughput.'
   return { id: 'store.latency', severity: 'warning', subject: 'store', message, advice }
 }
 
 /** `address`: the URL or the description of the store. */
 export function storeFailure(error: StoreError, address: string, step?: StoreCheckStep): Finding {
-  const message = step === undefined ? sentence(error.message) : sentence(`A ${step} request fails: ${error.message}`)
+  const message = step === undefined ? sentence(error.message) : sentence(`A ${step} request failed: ${error.message}`)
   const id = error.kind === 'unsupported' ? 'store.guarantees' : 'store.access'
   return { id, severity: 'error', subject: 'store', message, advice: remedy(error, schemeOf(address), step) }
 }
 
-export const SIZE_ADVICE = 'Raise or remove the limit on bodies in the proxy before the store, such as client_max_body_size of nginx.'
+export const SIZE_ADVICE =
+  'Raise or remove the request body size limit of the proxy in front of the store, such as client_max_body_size in nginx.'
 
 function remedy(error: StoreError, scheme: BucketScheme | null, step: StoreCheckStep | undefined): string {
   const exact = scheme === null ? null : endpointRemedy(error, scheme)
-  if (exact !== null) return `${exact}.`
+  if (exact !== null) return `${exact.advice}.`
   switch (error.kind) {
     case 'denied': {
       if (scheme === null) return 'Check the owner and the permissions of the directory.'
       const { credentials, permissions } = storeAdvice[scheme]
       const needed = step === undefined ? [...new Set(Object.values(permissions))].join(', ') : permissions[step]
-      return `Check ${credentials}, and allow them ${needed}.`
+      return `Check ${credentials}, and grant them ${needed}.`
     }
     case 'full':
       return FULL_STORE_ADVICE
@@ -111,15 +113,15 @@ function remedy(error: StoreError, scheme: BucketScheme | null, step: StoreCheck
     case 'missing-bucket':
       return 'Create the bucket, or correct its name.'
     case 'invalid':
-      return 'A store is s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or the path of a directory that exists.'
+      return 'The store must be s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or the path of an existing directory.'
     case 'unsupported':
       return error instanceof NewerFormatError
-        ? 'Run the release that last wrote to the store, or a later one: see docs/UPGRADING.md.'
-        : 'Use a store that has conditional writes and consistent listings.'
+        ? 'Run the release that last wrote to the store, or a later one (see docs/UPGRADING.md).'
+        : 'Use a store that supports conditional writes and consistent listings.'
     case 'throttled':
-      return 'Raise lane.interval.ms, or use the profile low-cost, to send fewer requests.'
+      return 'Raise lane.interval.ms, or use the low-cost profile, to send fewer requests.'
     case 'unavailable':
     case 'timeout':
-      return scheme === null ? 'Check the disk.' : `Check that the store runs, and that ${storeAdvice[scheme].address}.`
+      return scheme === null ? 'Check the disk.' : `Check that the store is running, and that ${storeAdvice[scheme].address}.`
   }
 }

@@ -13,7 +13,7 @@ const withoutAcls: Finding = {
   id: 'credentials.acls',
   severity: 'warning',
   subject,
-  message: 'There is no authorizer, so each client that may read records on the HTTP port gets credentials for any table.',
+  message: 'No authorizer is configured, so any client that can read records on the HTTP port can get credentials for any table.',
   advice: 'Set authorizer.class.name, or authorization.enabled in the Helm chart.',
 }
 
@@ -33,34 +33,41 @@ async function checkReads(vendor: Vendor): Promise<Finding[]> {
     if (await vendor.readsObjects()) return []
   } catch (error) {
     if (!(error instanceof StoreError)) throw error
-    return [{ ...finding, message: sentence(`It was not tested whether credentials can read files: ${error.message}`), advice: null }]
+    return [
+      { ...finding, message: sentence(`Could not test whether the issued credentials can read files: ${error.message}`), advice: null },
+    ]
   }
-  const advice = 'Unless their role is limited to some tables on purpose, give it s3:GetObject, and kms:Decrypt for a key of KMS.'
-  return [{ ...finding, message: 'Credentials can list a trial folder below topics/, but cannot read its files.', advice }]
+  const advice =
+    'Unless their role is intentionally limited to some tables, grant it s3:GetObject, and also kms:Decrypt if the bucket uses a KMS key.'
+  return [{ ...finding, message: 'The issued credentials can list a test folder under topics/, but cannot read its files.', advice }]
 }
 
 function findingOfLifetime(lifetimeMs: number, config: Config): Finding {
   const minutes = Math.round(lifetimeMs / 60_000)
-  const fine = ok('credentials.store', subject, `The store issues credentials that are limited to one table, and last ${minutes} minutes.`)
+  const fine = ok(
+    'credentials.store',
+    subject,
+    `The store issues credentials that are limited to one table and valid for ${minutes} minutes.`,
+  )
   if (Math.abs(lifetimeMs - config['table.credentials.lifetime.ms']) <= TOLERANCE_MS) return fine
-  const advice = 'That differs from table.credentials.lifetime.ms. On MinIO, MINIO_STS_DURATION overrides it.'
+  const advice = 'This lifetime differs from table.credentials.lifetime.ms. On MinIO, MINIO_STS_DURATION overrides it.'
   return { ...fine, severity: 'warning', advice }
 }
 
 function findingOfFailure(error: unknown): Finding {
   if (!(error instanceof StoreError)) throw error
-  const message = sentence(`Clients get no credentials for tables: ${error.message}`)
+  const message = sentence(`Table credentials cannot be issued to clients: ${error.message}`)
   return { id: 'credentials.store', severity: 'error', subject, message, advice: adviceOn(error) }
 }
 
 function adviceOn({ kind, retriable, message }: StoreError): string {
-  if (retriable) return 'Check that the brokers reach STS. AWS_ENDPOINT_URL_STS sets its address.'
+  if (retriable) return 'Check that the brokers can reach the Security Token Service (STS). AWS_ENDPOINT_URL_STS sets its endpoint.'
   if (message.includes('DurationSeconds'))
-    return 'Lower table.credentials.lifetime.ms. AWS allows one hour if the brokers have a role themselves, as with a pod identity.'
+    return 'Lower table.credentials.lifetime.ms. AWS allows at most one hour if the brokers themselves use an assumed role (role chaining), as with a pod identity.'
   if (kind === 'denied')
     return (
-      'On MinIO, give the brokers the name and password of a user (mc admin user add): access keys of service accounts and temporary keys ' +
-      'cannot call AssumeRole. On AWS, table.credentials.role must trust the identity of the brokers, and be allowed to read the tables.'
+      'On MinIO, configure the brokers with the name and password of a regular user (mc admin user add): access keys of service accounts and temporary keys ' +
+      'cannot call AssumeRole. On AWS, table.credentials.role must trust the identity of the brokers, and must be allowed to read the tables.'
     )
-  return 'The store needs AssumeRole with session policies. Check table.credentials.role and AWS_ENDPOINT_URL_STS, or turn table.credentials.enable off.'
+  return 'The store must support AssumeRole with session policies. Check table.credentials.role and AWS_ENDPOINT_URL_STS, or set table.credentials.enable=false.'
 }

@@ -12,23 +12,23 @@ export function* checkTables(topics: readonly Pick<TopicSummary, 'name' | 'table
     const { trouble, lagMs, flushIntervalMs, unflushedRecords, fieldsWithoutColumn = [], columnFlaws = [], notices = [] } = table
     const subject = `topic ${name}`
     if (trouble !== null) {
-      const advice = `See bayou table history ${name}, and the log of its leader.`
-      yield { id: 'table.trouble', severity: 'error', subject, message: sentence(`Its table is not up to date: ${trouble}`), advice }
+      const advice = `Run bayou table history ${name}, and check the log of the topic's leader.`
+      yield { id: 'table.trouble', severity: 'error', subject, message: sentence(`The table is not up to date: ${trouble}`), advice }
     } else if (lagMs > Math.max(LATE_MS, LATE_INTERVALS * flushIntervalMs)) {
-      const message = `${unflushedRecords} records have waited up to ${Math.round(lagMs / 1000)} s for the table.`
+      const message = `${unflushedRecords} records have been waiting up to ${Math.round(lagMs / 1000)} s to be flushed to the table.`
       const advice =
-        'Look for an open transaction, and in a split topic for a shard without a leader. If the broker is busy, raise table.worker.threads or add a broker.'
+        'Check for an open transaction. If the topic is split across brokers, check that each of its shards has a leader. If the broker is overloaded, raise table.worker.threads or add a broker.'
       yield { id: 'table.lag', severity: 'warning', subject, message, advice }
     }
-    yield* findingOfFlaws('table.flaws', name, 'Its columns lack values', columnFlaws)
+    yield* findingOfFlaws('table.flaws', name, 'Some message values are missing from the table columns', columnFlaws)
     for (const { severity, text } of notices) {
       const at = text.lastIndexOf('; ')
-      yield { id: 'table.notice', severity, subject, message: sentence(text.slice(0, at)), advice: `What helps: ${text.slice(at + 2)}.` }
+      yield { id: 'table.notice', severity, subject, message: sentence(text.slice(0, at)), advice: `Suggested fix: ${text.slice(at + 2)}.` }
     }
     if (fieldsWithoutColumn.length === 0) continue
-    const message = `Values of ${fieldsWithoutColumn.length} JSON fields have no column.`
+    const message = `JSON fields with values that are not stored in a table column: ${fieldsWithoutColumn.length}.`
     const reasons = [...new Set(fieldsWithoutColumn.map(({ reason }) => reason))].join(', ')
-    yield { id: 'table.columns', severity: 'info', subject, message, advice: `bayou table ${name} lists them (reasons: ${reasons}).` }
+    yield { id: 'table.columns', severity: 'info', subject, message, advice: `Run bayou table ${name} to list them (reasons: ${reasons}).` }
   }
 }
 
@@ -38,7 +38,7 @@ export function* checkTables(topics: readonly Pick<TopicSummary, 'name' | 'table
 export function checkFormat(name: string, format: string, found: readonly string[]): Finding[] {
   const unread = found.filter(one => format === 'bytes' || (format === 'json' && one !== 'JSON'))
   if (unread.length === 0) return []
-  const message = `Its messages are ${unread.join(' and ')}, but its table has no columns for their fields (bayou.value.format is ${format}).`
-  const advice = `Run bayou topics alter ${name} -c bayou.value.format=auto. Older records get the columns too; bayou table ${name} shows them.`
+  const message = `The messages are ${unread.join(' and ')}, but the table has no columns for their fields (bayou.value.format is ${format}).`
+  const advice = `Run bayou topics alter ${name} -c bayou.value.format=auto. Existing records are backfilled, and bayou table ${name} shows the new columns.`
   return [{ id: 'table.format', severity: 'info', subject: `topic ${name}`, message, advice }]
 }

@@ -93,12 +93,12 @@ async function checkContent(store: ObjectStore, env: Env, onProgress: (text: str
         id,
         severity: 'error',
         subject,
-        message: sentence(`The journal cannot be read: ${error.message}`),
+        message: sentence(`The metadata journal cannot be read: ${error.message}`),
         advice: 'See docs/DISASTER-RECOVERY.md.',
       },
     ]
   }
-  const message = `The journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
+  const message = `The metadata journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
   const own = [...storedTopics(state)].filter(topic => !isAttached(topic))
   return [ok(id, subject, message), ...(await checkSchemas(store, env, withRepair)), ...(await checkLogs(own, store, env, onProgress))]
 }

@@ -32,14 +32,15 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
   const [stuck] = stalled
   const records = positions.reduce((sum, { seen }) => sum + seen.records, 0)
   if (longestFirst.length > 0 && use === 'not-subscribed') {
-    const message = `The group has offsets in ${topic}, but none of its members subscribes to it.`
-    const advice = 'If the group has left the topic for good, do nothing: these offsets expire. Otherwise start its consumers.'
+    const message = `The group has committed offsets for ${topic}, but none of its members subscribes to that topic.`
+    const advice =
+      'If the group no longer uses the topic, no action is needed, because these offsets will expire. Otherwise start its consumers.'
     return { kind: 'not-subscribed', topic, message, advice, isFault: false }
   }
   if (longestFirst.length > 0 && use === 'not-assigned') {
-    const message = `A member subscribes to ${topic}, but no partition of it is assigned. Records that wait: ${records}.`
+    const message = `A member subscribes to ${topic}, but none of its partitions is assigned. Unconsumed records: ${records}.`
     const advice =
-      "kafkajs assigns only the topics of the group's leader. Let all members subscribe to the same topics, or use a group for each."
+      'kafkajs assigns only the topics that the group leader subscribes to. Subscribe all members to the same topics, or use a separate group for each subscription.'
     // It passes by itself while a new subscription is rolled out, or until the leader learns of a new topic.
     return { kind: 'not-assigned', topic, message, advice, isFault: stuck !== undefined }
   }
@@ -47,39 +48,41 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
   const hasCommit = positions.some(({ seen }) => seen.offset !== null)
   // Consumers that assign their partitions themselves are no members, but their offsets move.
   if (stuck !== undefined && members === 0 && hasStoodStill) {
-    const message = `The group has no member, and records of ${topic} have waited for ${minutes(stuck)}.`
-    const advice = 'Start its consumers, unless it runs only now and then. If it is no longer needed, remove it with bayou groups delete.'
+    const message = `The group has no members, and records in ${topic} have been waiting for ${minutes(stuck)}.`
+    const advice =
+      'Start its consumers, unless they only run occasionally. If the group is no longer needed, delete it with bayou groups delete.'
     return { kind: 'no-member', topic, message, advice, isFault: false }
   }
   if (stuck !== undefined && hasCommit) {
-    const message = `The group has been stuck at ${where(stuck)}.${stalled.length > 1 ? ` In all, ${stalled.length} partitions are stuck.` : ''}`
+    const message = `The group has been stuck at ${where(stuck)}.${stalled.length > 1 ? ` In total, ${stalled.length} partitions are stuck.` : ''}`
     const advice =
-      'Read the log of the consumer that has this partition, and restart it if it hangs. To skip a record on which it fails, stop the ' +
+      'Check the log of the consumer that is assigned this partition, and restart it if it is hung. To skip a record that it cannot process, stop the ' +
       `consumers and run bayou groups reset GROUP --topic ${topic} --partition ${stuck.partition} --to ${stuck.nextOffset + 1}.`
     return { kind: 'stuck-partition', topic, message, advice, isFault: true }
   }
   const blocked = longestFirst.find(one => one.isAtOpenTransaction && one.stalledMs(nowMs) >= TRANSACTION_MS)
   if (blocked !== undefined) {
-    const advice = 'Find it with bayou transactions list. Let its producer end it, or use bayou transactions abort.'
+    const advice =
+      'Find the transaction with bayou transactions list. Have its producer commit or abort it, or run bayou transactions abort.'
     return {
       kind: 'open-transaction',
       topic,
-      message: `An open transaction has held the group at ${where(blocked)}.`,
+      message: `An open transaction has blocked the group at ${where(blocked)}.`,
       advice,
       isFault: true,
     }
   }
   if (!hasCommit && hasStoodStill && records > 0) {
-    const message = `The group has committed nothing in ${topic}, so it is not known how far it has read.`
+    const message = `The group has not committed any offsets for ${topic}, so its position is unknown.`
     const advice =
-      'That is normal if its consumers never commit, or wait at the end. Otherwise read their log: they may fail on their first record.'
+      'This is normal if its consumers never commit, or are waiting at the end of the topic. Otherwise check their logs: they may be failing on their first record.'
     return { kind: 'no-commit', topic, message, advice, isFault: false }
   }
   if (waiting === undefined || longestFirst.length === 0) return null
   return {
     kind: 'waiting-for-commits',
     topic,
-    message: `A consumer is held back. ${waiting.message}`,
+    message: `Offset commits are slowing down a consumer. ${waiting.message}`,
     advice: waiting.advice,
     isFault: true,
   }

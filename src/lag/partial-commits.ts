@@ -8,8 +8,9 @@ export function partialCommits(topic: string, uncommitted: readonly number[]): {
   const listed = uncommitted.slice(0, LISTED_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
   return {
     message:
-      `The group has commits in ${topic}, but none in ${uncommitted.length === 1 ? 'partition' : 'partitions'} ${listed}. ` +
-      'With the defaults of kafkajs and other clients, a restart skips the records that arrive there while no consumer runs.',
-    advice: 'To miss none, subscribe with fromBeginning: true, or set auto.offset.reset=earliest. If the consumers do that, all is well.',
+      `The group has committed offsets for ${topic}, but not for ${uncommitted.length === 1 ? 'partition' : 'partitions'} ${listed}. ` +
+      'With the default settings of kafkajs and other clients, a restart skips any records that arrive in such a partition while no consumer is running.',
+    advice:
+      'To avoid missing records, subscribe with fromBeginning: true, or set auto.offset.reset=earliest. If the consumers already do this, no action is needed.',
   }
 }

@@ -14,7 +14,7 @@ const FULL_MS = 3000
 export const FULL_STORE_CURE = 'Add space, raise its quota, or free space with bayou topics purge or bayou topics delete --purge.'
 export const FULL_STORE_ADVICE = `The object store is full. ${FULL_STORE_CURE}`
 /** The message of the finding `store.full`, which is also a reason in the health of the cluster. */
-export const NO_SPACE = 'The store has no space for writes, so no record is acknowledged'
+export const NO_SPACE = 'The object store is out of space, so writes fail and no records are acknowledged'
 
 /**
  * Like `Journal.append`, but with a time limit. After it, `aborted` means that nothing was written, and `unknown` that the change may still

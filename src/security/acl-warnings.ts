@@ -64,12 +64,12 @@ export function literalWarnings(acls: readonly (Acl & { readonly line?: number }
 function doubtOf({ type, pattern, name, principal }: Acl): string | null {
   // The subject of a certificate has commas too, but each of its parts has an equals sign.
   if (/[,\s]User:/.test(principal) || /^[^=]*,[^=]*$/.test(principal))
-    return 'all that follows the first "User:" is the name of one user. Give each user an ACL'
-  if (/^User:\s/.test(principal)) return 'the blank after "User:" is a part of the name. Remove it'
+    return 'everything after the first "User:" is treated as the name of one user. Create a separate ACL for each user'
+  if (/^User:\s/.test(principal)) return 'the space after "User:" is treated as part of the name. Remove it'
   if (principal !== everyone && /^[^=]*\*/.test(principal))
-    return `the star is a part of the user's name. Only ${everyone} stands for all users`
+    return `the * is treated as part of the user's name, not as a wildcard. Only ${everyone} matches all users`
   if (pattern === 'LITERAL' && name === wildcard) return null
   if (type === 'TOPIC' ? name.includes(wildcard) : name.endsWith(wildcard))
-    return 'the star is a part of the name. For a prefix, write PREFIXED and no star; for all names, LITERAL:*'
-  return type === 'TOPIC' && /[^\w.-]/.test(name) ? 'no topic can have that name. Give each topic an ACL' : null
+    return 'the * is treated as part of the name, not as a wildcard. To match a prefix, use PREFIXED without the *; to match all names, use LITERAL:*'
+  return type === 'TOPIC' && /[^\w.-]/.test(name) ? 'the name is not a valid topic name. Create a separate ACL for each topic' : null
 }

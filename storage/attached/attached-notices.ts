@@ -17,7 +17,7 @@ export function attachedNoticesOf(files: number, controlEnded: readonly number[]
       `the table has ${files} files, and loading or saving all their offsets briefly delays the other clients of this broker; ` +
         'merge small files with OPTIMIZE',
     sorted.length > 0 &&
-      `a control record ends ${sorted.length === 1 ? 'partition' : 'partitions'} ${names}, so groups of kafkajs keep a lag there until ` +
-        'the next row, although they have read everything; give such consumers an autoCommitInterval',
+      `the last offset of ${sorted.length === 1 ? 'partition' : 'partitions'} ${names} is a control record, so kafkajs consumer groups show lag there until ` +
+        'the next row arrives, although they have read everything; set autoCommitInterval in these consumers',
   ].flatMap(text => (text === false ? [] : { severity: 'info', text }))
 }

@@ -22,7 +22,7 @@ test('a duty that fails shows in the list of any broker, in the doctor and in th
   assert.ok(duties.some(({ kind }) => kind === 'purge'))
   assert.partialDeepStrictEqual(duties, [{ kind: 'chore', state: 'failing', reason: 'the store is full' }])
   const finding = (await api.call('GET /doctor', {})).findings.find(({ id }) => id === 'duty.failing')
-  assert.match(finding!.message, /^It has failed \d+ times: the store is full/)
+  assert.match(finding!.message, /^This background task has failed \d+ times: the store is full/)
   assert.match(await first.services.metrics.registry.metrics(), /^bayou_duties\{kind="chore",state="failing"\} 1$/m)
 })
 
@@ -30,7 +30,10 @@ test('the doctor names a wait only if it is long', () => {
   const split = { kind: 'split', subject: 'orders 0-3', state: 'waiting', reason: 'an erasure', since: 0, failures: 0 } as const
   assert.deepEqual(checkDuties([split], 60_000), [])
   assert.partialDeepStrictEqual(checkDuties([split], 600_000), [
-    { subject: 'split orders 0-3', message: 'It has waited 10 minutes, now for an erasure.' },
+    {
+      subject: 'split orders 0-3',
+      message: 'This background task has been pending for 10 minutes, and is currently waiting for an erasure.',
+    },
   ])
 })
 

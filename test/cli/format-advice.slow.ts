@@ -44,9 +44,9 @@ test('the preview has the format and the columns, and advice for keys only if th
 
 test('the command that bayou table and the doctor advise types the history, and ends the advice', async () => {
   const advised = async (): Promise<string[]> =>
-    (await bayou(env, 'doctor')).out.match(/topic \w+: Its messages are \w+/g)?.toSorted() ?? []
-  const others = ['topic json: Its messages are JSON', 'topic proto: Its messages are Protobuf']
-  assert.deepEqual(await advised(), ['topic avro: Its messages are Avro', ...others])
+    (await bayou(env, 'doctor')).out.match(/topic \w+: The messages are \w+/g)?.toSorted() ?? []
+  const others = ['topic json: The messages are JSON', 'topic proto: The messages are Protobuf']
+  assert.deepEqual(await advised(), ['topic avro: The messages are Avro', ...others])
   await eventually('the rows', async () => (await api.call('GET /topics/:topic/table', { topic: 'avro' })).rows === 2)
   const before = await output(env, 'table avro')
   assert.match(before, /COLUMN WITH AUTO.*amount\s+long.*The messages are Avro/s)

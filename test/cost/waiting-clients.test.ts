@@ -122,7 +122,7 @@ test('a start brings no reserve, and the budget that the log names lifts the lim
   await rates(90)
   assert.ok(Math.abs((await rates(120)).records - WRITES_PER_SECOND) < 0.1)
   assert.equal(producers.heldBack()[0].remedy, 'cost.budget.dollars')
-  const [, dollars, promised] = /cost\.budget\.dollars from 140 to (\d+) for up to (\d+) records/.exec(producers.heldBack()[0].advice)!
+  const [, dollars, promised] = /cost\.budget\.dollars from 140 to (\d+) to allow up to (\d+) records/.exec(producers.heldBack()[0].advice)!
   assert.match(logged.at(-1)!.advice, /cost\.budget\.dollars/)
   await rest(301_000)
   assert.deepEqual(producers.heldBack(), [])
@@ -150,7 +150,7 @@ test('the reserve does not shorten lane.interval.ms, which is then named', async
   waiting()
   await rates(60)
   assert.ok((await rates(120)).records < 4.1)
-  assert.match(producers.heldBack()[0].advice, /^Lower lane\.interval\.ms from 250 to 5\d for up to \d+ records/)
+  assert.match(producers.heldBack()[0].advice, /^Lower lane\.interval\.ms from 250 to 5\d to allow up to \d+ records/)
 })
 
 test('a stall of the client does not hide its limit, but one that rests between bursts is not reported', async () => {

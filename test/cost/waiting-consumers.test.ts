@@ -47,8 +47,13 @@ async function afterAMinute(how: Partial<typeof kafkajs>) {
 }
 
 for (const [name, how, message, advice] of [
-  ['kafkajs', {}, /90 % .* 90 ms .* billing is 240 records behind.* 100 records a second.* 2\.4 s/, /^In kafkajs.*Concurrently: 24\. Or/],
-  ['kafkajs with too few partitions at once', { atOnce: 2 }, /200 records a second/, /Concurrently: 24/],
+  [
+    'kafkajs',
+    {},
+    /90 % .* 90 ms .* billing is 240 records behind.* 100 records per second.* 2\.4 s/,
+    /^In kafkajs.*Concurrently: 24\. Alternatively/,
+  ],
+  ['kafkajs with too few partitions at once', { atOnce: 2 }, /200 records per second/, /Concurrently: 24/],
   ['kafkajs before its second round', { partitions: 1000 }, /10000 records behind\.$/, /Concurrently: 1000/],
   [
     'kafka-go',
@@ -56,7 +61,7 @@ for (const [name, how, message, advice] of [
     /300\.0 s/,
     /^In kafka-go/,
   ],
-  ['Java', { software: 'apache-kafka-java', inRequest: 24, lagOfPartition: 1000 }, /2400 records a second/, /max\.poll\.records/],
+  ['Java', { software: 'apache-kafka-java', inRequest: 24, lagOfPartition: 1000 }, /2400 records per second/, /max\.poll\.records/],
   ['an unknown client', { clientId: 'app' }, /240 records/, /Concurrently.*CommitInterval/],
   ['a consumer that is no member', { memberId: '' }, /240 records/, /only consumers that subscribe/],
 ] as const) {

@@ -107,7 +107,7 @@ test('credentials for tables', { skip }, async t => {
 
   await t.test('the doctor explains the keys of a service account, and new keys need no restart', async () => {
     const finding = async () => (await api.call('GET /doctor', {})).findings.find(({ id }) => id === 'credentials.store')!
-    assert.match((await finding()).message, /limited to one table, and last 60 minutes/)
+    assert.match((await finding()).message, /limited to one table and valid for 60 minutes/)
     await minio.sh(`mc admin user add company renewed renewed-secret; mc admin policy attach company bayou --user renewed
       mc admin user svcacct add company renewed --access-key service --secret-key service-secret`)
     minio.useKeys('service')

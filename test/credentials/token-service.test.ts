@@ -62,7 +62,7 @@ test('the trial needs no read and no write, and the doctor tells of those that f
   assert.match(await told(), /^info: .*cannot read its files/)
   assert.deepEqual(await store.list(''), [])
   store.put = () => Promise.reject(new StoreError('throttled', 'status 503'))
-  assert.match(await told(), /^info: It was not tested.*503/)
+  assert.match(await told(), /^info: Could not test.*503/)
 })
 
 test('only Ceph gets a policy without the statements for MinIO', async () => {

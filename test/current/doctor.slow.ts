@@ -60,17 +60,17 @@ test('each finding names its topic, its columns and the setting that helps', asy
     'debezium.defaults topic defaults': /in stock\. .*replace\.null\.with\.default=false/,
     'debezium.defaults topic avro': /in rank\. .*ignore\.default\.for\.nullables=true/,
     'debezium.truncate Debezium': /skipped\.operations=none/,
-    'debezium.alter Debezium': /USING.*Send the rows again/,
+    'debezium.alter Debezium': /USING.*resend the rows/,
     'debezium.large topic vectors': /in embedding\. .*REPLICA IDENTITY FULL/,
     'debezium.large topic avro': /in scores\. /,
     'debezium.unsigned Debezium for MySQL and MariaDB': /bigint\.unsigned\.handling\.mode=precise/,
     'debezium.lobs Debezium for Oracle': /lob\.enabled=true/,
     'debezium.documents Debezium for MongoDB': /capture\.mode/,
-    'debezium.connector topic vitess': /"vitess".*the order of the topic/,
+    'debezium.connector topic vitess': /"vitess".*in topic order/,
     ...Object.fromEntries(
       ['defaults', 'avro', 'vectors', 'mariadb', 'oracle', 'mongodb', 'vitess'].map(name => [
         `debezium.table topic ${name}`,
-        /only after a request for current\..*bayou\.current\.table=true/,
+        /only after current\.\S+ has been queried.*bayou\.current\.table=true/,
       ]),
     ),
   }

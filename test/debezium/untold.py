@@ -66,10 +66,11 @@ def run(folder, options):
         "moved": "the key has other columns",
         "events": "without a key.*message.key.columns",
     }
+    diagnosed = {**warned, "moved": "the columns or types of the key changed"}
     for table, pattern in warned.items():
         for topic in (f"{name}.public.{table}" for name in connectors):
             assert re.search(pattern, warnings := warnings_of(topic)), f"{topic} has the warnings {warnings!r}"
-            until(f"the finding of {topic}", lambda: re.search(pattern, findings_of(topic)), pause=1)
+            until(f"the finding of {topic}", lambda: re.search(diagnosed[table], findings_of(topic)), pause=1)
             passed.append(topic)
     # The cure of docs/CDC.md.
     execute("".join(f"""INSERT INTO {name}_signals VALUES ('1', 'execute-snapshot', '{{"data-collections": ["public.docs"]}}');""" for name in connectors))

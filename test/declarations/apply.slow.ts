@@ -144,7 +144,7 @@ test('the output says what stays of an earlier file, and its advice changes that
   await prints(apply({ schemas: reverted }), 0, /^0 applied, 1 unchanged\.\n$/)
 
   const removed = ["GROUP:PREFIXED:it's DENY READ 10.0.0.0/8 User:CN=a b", 'TOPIC:LITERAL:pii-* DENY READ * User:*']
-  await prints(apply({ acls: removed }), 0, /^note: line 3: .*star/m)
+  await prints(apply({ acls: removed }), 0, /^note: line 3: .*not as a wildcard/m)
   await prints(apply({ topics: shop.topics }), 0, /^0 applied, 1 unchanged\.\n$/)
   await prints(apply({ derived: shop.derived }), 0, /^0 applied, 1 unchanged\.\nnote: The ACL TOPIC:LITERAL:masked .*\n$/)
   for (const [, command] of (await apply({ acls: shop.acls })).out.matchAll(/To remove it: bayou (.*)/g)) {

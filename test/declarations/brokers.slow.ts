@@ -314,7 +314,7 @@ test('each change by a file has a line in the audit log, and what stays or is ta
   )
   assert.ok(audited.some(({ subject }) => subject === 's'))
   const warned = (await literals()).map(({ subject, message }) => `${subject} ${message}`).join('\n')
-  assert.match(warned, /^sasl.users line 3 .* blank.*\ndeclarations.file line 2: .*star.*$/)
+  assert.match(warned, /^sasl.users line 3 .* blank.*\ndeclarations.file line 2: .*not as a wildcard.*$/)
   assert.equal(lines.filter(({ msg }) => msg === 'a user or an ACL is taken literally').length, 2)
   await as('shop', broker, ' secret').call('GET /session', {})
 
@@ -348,7 +348,7 @@ test('the doctor names the connections of a former password, which a removal of 
   write(0, file, 'root:secret\nshop:new')
   await eventually('the finding', async () => (await named()).length > 0)
   await signIn('new')
-  assert.deepEqual(await named(), ['user shop: Broker 0 has 2 connections that signed in with a former password, from 127.0.0.1.'])
+  assert.deepEqual(await named(), ['user shop: Broker 0 has 2 connections that authenticated with an old password, from 127.0.0.1.'])
   await client.send(Metadata, 9, { topics: [] })
 
   write(0, file, 'root:secret')

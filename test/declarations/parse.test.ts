@@ -79,12 +79,12 @@ test('a list or a star that is taken literally gets a warning with its line, and
     ['TOPIC:LITERAL:a DENY READ * User:b,User:c', /one user/],
     ['TOPIC:LITERAL:a DENY READ * User:b User:c', /one user/],
     ['TOPIC:LITERAL:a DENY READ * User:b, c', /one user/],
-    ['TOPIC:LITERAL:a DENY READ * User: b', /blank/],
-    ['TOPIC:LITERAL:a DENY READ * User:svc-*', /star/],
-    ['TOPIC:PREFIXED:pii-* DENY READ * User:b', /star/],
-    ['TOPIC:PREFIXED:* DENY READ * User:b', /star/],
-    ['GROUP:LITERAL:shop-* ALLOW READ * User:b', /star/],
-    ['TOPIC:LITERAL:a,b DENY READ * User:b', /no topic/],
+    ['TOPIC:LITERAL:a DENY READ * User: b', /the space/],
+    ['TOPIC:LITERAL:a DENY READ * User:svc-*', /not as a wildcard/],
+    ['TOPIC:PREFIXED:pii-* DENY READ * User:b', /not as a wildcard/],
+    ['TOPIC:PREFIXED:* DENY READ * User:b', /not as a wildcard/],
+    ['GROUP:LITERAL:shop-* ALLOW READ * User:b', /not as a wildcard/],
+    ['TOPIC:LITERAL:a,b DENY READ * User:b', /not a valid topic name/],
   ] as const)
     assert.match(warningsOf(acl).join(), new RegExp(`^line 3: .*${warning.source}`))
   for (const acl of [

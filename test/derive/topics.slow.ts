@@ -281,10 +281,10 @@ test('a derived topic has the rights of its owner, and its readers need none on 
   await t.test('the deletion of a user and the doctor name the topics that go on under its name', async () => {
     const findings = async () => (await admin.call('GET /doctor', {})).findings.filter(({ id }) => id === 'derived.owner')
     assert.deepEqual(await findings(), [])
-    assert.match((await admin.call('DELETE /users/:user', { user: 'cy' })).warnings.join(), /rights of cy: team.copy\./)
+    assert.match((await admin.call('DELETE /users/:user', { user: 'cy' })).warnings.join(), /permissions of cy: team.copy\./)
     assert.match(
       (await findings()).map(({ severity, message }) => `${severity} ${message}`).join(),
-      /^warning .*rights of cy: team.copy\.$/,
+      /^warning .*permissions of cy: team.copy\.$/,
     )
     await admin.call('PATCH /derived-topics/:topic', { topic: 'team.copy', sql: 'SELECT id FROM published' })
     assert.deepEqual(await findings(), [])

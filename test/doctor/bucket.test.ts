@@ -28,13 +28,13 @@ test('only rules that take current objects of the store away are errors', async 
   const below = (prefix: string): string => `<Filter><Prefix>${prefix}</Prefix></Filter>`
   const moves = (to: string): string => `<Transition><Days>0</Days><StorageClass>${to}</StorageClass></Transition>`
   const rules: [string, RegExp][] = [
-    [`<Filter/>${expiry}`, /^store.expiry error: .*"tidy" deletes .* 30 days after they were written, the first on 2026-02-01\./],
-    [`<Prefix>da</Prefix>${expiry}`, /the first on/],
-    [below('data/prod/topics/a') + expiry, /below s3:\/\/bayou\/data\/prod\/topics\/a 30 days after they were written\./],
+    [`<Filter/>${expiry}`, /^store.expiry error: .*"tidy" deletes .* 30 days after they were written, starting on 2026-02-01\./],
+    [`<Prefix>da</Prefix>${expiry}`, /written, starting on/],
+    [below('data/prod/topics/a') + expiry, /under s3:\/\/bayou\/data\/prod\/topics\/a 30 days after they were written\./],
     [`<Filter><ObjectSizeGreaterThan>9</ObjectSizeGreaterThan></Filter>${expiry}`, /deletes/],
-    ['<Expiration><Date>2030-05-01T00:00:00Z</Date></Expiration>', /from 2030-05-01 on/],
+    ['<Expiration><Date>2030-05-01T00:00:00Z</Date></Expiration>', /starting on 2030-05-01/],
     ['<Expiration><Days>1e99</Days></Expiration>', /an unknown day/],
-    [moves('DEEP_ARCHIVE'), /moves to DEEP_ARCHIVE/],
+    [moves('DEEP_ARCHIVE'), /moves the objects under \S+ to DEEP_ARCHIVE/],
     [moves('STANDARD_IA'), /^$/],
     [below('data/production/') + expiry, /^$/],
     [below('data/prod/parcels/') + expiry, /^$/],
@@ -56,7 +56,7 @@ test('without the permission to read rules, the header of an object names the ru
   mock.rule = ({ query, path }) =>
     query.has('lifecycle') ? s3Error(403, 'AccessDenied') : path.includes('/topics/') ? [200, '', headers] : undefined
   await store.put('topics/a/file', [])
-  for (let i = 0; i < 2; i++) assert.match(await found(), /^store.expiry error: .*"tidy" deletes objects below \S+\/topics\/ by 2026-02-01/)
+  for (let i = 0; i < 2; i++) assert.match(await found(), /^store.expiry error: .*"tidy" deletes objects under \S+\/topics\/ by 2026-02-01/)
   headers = {}
   assert.equal(await found(), '')
 })
@@ -96,7 +96,7 @@ test('the version ids of R2 are no versions, but a refusal to list real ones is 
     await store.put(heartbeatKey(1), [])
     await eventually('the listing of versions', () => listings > 0)
     await store.put(heartbeatKey(1), [])
-    assert.match(await found(), feignsVersions ? /^$/ : /^store.versions warning: Heartbeats/)
+    assert.match(await found(), feignsVersions ? /^$/ : /^store.versions warning: Old versions of heartbeats/)
     if (feignsVersions) await store.deleteVersions('topics/a/')
     assert.equal(listings, 1)
   }

@@ -139,5 +139,8 @@ test('tables in trouble come first, and many are counted', () => {
   const findings = ordered([
     ...checkTables([{ name: 'fine', table }, ...late, { name: 'stuck', table: { ...table, trouble: 'a reason' } }]),
   ])
-  assert.deepEqual([findings.length, findings[0]?.subject, findings.at(-1)?.message], [22, 'topic stuck', '80 more findings of this kind.'])
+  assert.deepEqual(
+    [findings.length, findings[0]?.subject, findings.at(-1)?.message],
+    [22, 'topic stuck', '80 more findings of this kind are not shown.'],
+  )
 })

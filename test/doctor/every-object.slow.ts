@@ -158,7 +158,7 @@ test('each damaged object is found, and a repair deletes those that are written 
 test('a lost file of a current-state table costs its keys', async () => {
   const path = copyOf(late)
   rmSync(join(path, 'current/users/data'), { recursive: true })
-  assert.match(await problemsOf(path), /^error current state of users: .* is missing\. It had the rows of 1 keys\.$/)
+  assert.match(await problemsOf(path), /^error current state of users: .* is missing\. The file contained the current rows for 1 key\.$/)
 })
 
 /** The store `late`, in which these folders are as in `early`. */
@@ -178,8 +178,11 @@ test('a replica in which a table lags, or is missing', async () => {
 })
 
 test('a replica in which the journal lags', async () => {
-  assert.match(await problemsOf(replica('meta')), /^error store: meta\/journal\/\d+\.json and all after it are missing: lanes\//m)
-  assert.match(await problemsOf(replica('meta', 'lanes')), /^error topic fresh: .* the journal lacks this topic/m)
+  assert.match(
+    await problemsOf(replica('meta')),
+    /^error store: meta\/journal\/\d+\.json and all later entries of the metadata journal are missing: lanes\//m,
+  )
+  assert.match(await problemsOf(replica('meta', 'lanes')), /^error topic fresh: .* the journal does not contain this topic/m)
 })
 
 test('a replica in which the write-ahead log, or the schema registry, lags', async () => {
@@ -187,7 +190,7 @@ test('a replica in which the write-ahead log, or the schema registry, lags', asy
   cpSync(join(late, 'topics/orders'), join(path, 'topics/orders'), { recursive: true })
   cpSync(join(late, 'meta/schemas/snapshots'), join(path, 'meta/schemas/snapshots'), { recursive: true })
   const problems = await problemsOf(path)
-  assert.match(problems, /^error topic orders: Its table ends at offset 2 of partition 0, and the write-ahead log at 1/m)
+  assert.match(problems, /^error topic orders: The end offset of partition 0 is 2 in the table, but only 1 in the write-ahead log/m)
   assert.match(problems, /^error store: meta\/schemas\/log\/\d+\.json is missing, although/m)
 })
 

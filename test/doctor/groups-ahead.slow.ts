@@ -43,8 +43,8 @@ test('a group whose last commit is beyond the end is named, whether that is in t
   assert.deepEqual(
     findings.filter(({ id }) => id === 'group.ahead').map(({ severity, subject, message }) => `${severity} ${subject}: ${message}`),
     [
-      'warning group late: It has committed offset 4 of partition 0 of orders, which ends at 3. It will skip records or be reset.',
-      'warning group old: It has committed offset 7 of partition 0 of orders, which ends at 3. It will skip records or be reset.',
+      'warning group late: The group has committed offset 4 for partition 0 of orders, but the end offset is 3. Its consumers will skip records or have their offset reset.',
+      'warning group old: The group has committed offset 7 for partition 0 of orders, but the end offset is 3. Its consumers will skip records or have their offset reset.',
     ],
   )
 

@@ -60,7 +60,7 @@ for (const [when, own] of [
     await store.delete([journalKey(10)])
     assert.equal(await findAfter(own === 2 ? 25_000 : 100_000), '')
     state.isStopping = own === 1
-    assert.match(await findAfter(25_000), /written again/)
+    assert.match(await findAfter(25_000), /restored them from memory/)
     assert.equal((await Journal.open(store, env)).state.version, 60)
     assert.equal(await audit.mayHaveGap(), false)
   })
@@ -80,5 +80,5 @@ test('a broker without a copy of the schema registry says that ids may be used a
   const { deleteMeta, findAfter } = await checked(t, 1)
   await findAfter(25_000)
   await deleteMeta()
-  assert.match(await findAfter(25_000), /no copy of the schema registry.*ids would be used again/)
+  assert.match(await findAfter(25_000), /no copy of the schema registry.*ids of the lost schemas would be reused/)
 })

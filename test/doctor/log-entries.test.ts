@@ -17,7 +17,7 @@ test('damaged entries and gaps are named, but not what a trim has taken', async 
   const findings = await checkEntries(store, { id: 'log', subject: 'store', prefix: journalPrefix, format: 'json', floor: async () => 5 })
   assert.deepEqual(
     findings.map(({ message }) => message.split('. ')[0]),
-    [`${journalKey(6)} is damaged`, `${journalKey(7)} is missing, and the 1 after it`],
+    [`${journalKey(6)} is damaged`, `${journalKey(7)} is missing, along with the next entry`],
   )
 })
 
@@ -49,7 +49,7 @@ test('a repair gives up lost entries of the schema registry, and their ids', asy
   await Promise.all([register(1), register(3), store.put(schemaLogKey(4), [Buffer.from('{')])])
   assert.match((await checkSchemas(store, realEnv, false))[0]!.advice!, /--repair/)
   const repaired = await checkSchemas(store, realEnv, true)
-  assert.match(repaired.map(({ message }) => message).join('\n'), /2\.json was missing.* the id 2,.*\n.*4\.json was damaged.* the id 4,/)
+  assert.match(repaired.map(({ message }) => message).join('\n'), /2\.json was missing.* had id 2,.*\n.*4\.json was damaged.* had id 4,/)
   const log = new SchemaLog(store, realEnv, { isReadOnly: true, warn: assert.fail })
   const state = await log.current()
   log.close()

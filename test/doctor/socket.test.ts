@@ -41,7 +41,7 @@ test('neither side uses a link, a folder that others can enter, or a path that w
   const [path, linked] = [newPath(t), newPath(t)]
   const assertUnused = async (unsafe: string): Promise<void> => {
     assert.equal(await askOwnBroker(unsafe), null)
-    await assert.rejects(serveDoctor(unsafe, examine), /not a private folder/)
+    await assert.rejects(serveDoctor(unsafe, examine), /must be a directory that only this user can access/)
   }
   t.after(await serveDoctor(path, examine))
   symlinkSync(dirname(path), dirname(linked))

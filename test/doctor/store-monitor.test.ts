@@ -80,7 +80,7 @@ test('a single violation is an error, but halts no broker', async () => {
   Object.assign(server, { recoveries: 1, ignoredConditions: 2 })
   await pass(MINUTE_MS)
   assert.deepEqual(halts, [])
-  assert.match(monitor.findings[0]!.message, /but not again/)
+  assert.match(monitor.findings[0]!.message, /but this did not recur/)
   assert.deepEqual(await memory.list(''), [])
 })
 

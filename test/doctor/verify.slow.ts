@@ -115,7 +115,7 @@ test('damaged and missing segments cost the records that are not in a table', as
   await rm(await segmentWith(path, 'the second'))
   const [segment, gap, batch, ...rest] = await problemsOf(path)
   assert.match(segment!, /^error write-ahead log lanes\/.* is missing/)
-  assert.match(gap!, /^error topic slow: Offsets 1 to 1 of partition 0 .* their segment is lost/)
+  assert.match(gap!, /^error topic slow: Offsets 1 to 1 of partition 0 .* their write-ahead log segment is lost/)
   assert.match(batch!, /^error topic slow: Offsets 3 to 3 of partition 0 .* have changed/)
   assert.deepEqual(rest, [])
 })

@@ -96,7 +96,7 @@ describe('a link', () => {
     await fails(target.run(`topics create ${CHANGELOG}`), 1, /The source of the link prod has a topic billing-counts-changelog. Add it/)
     const warned = async () => (await target.status('prod')).warnings.map(({ topic }) => topic)
     assert.deepEqual(await warned(), ['audit', CHANGELOG, 'twin'])
-    assert.match((await target.run('doctor')).out, /The topic twin here is no mirror/)
+    assert.match((await target.run('doctor')).out, /The local topic twin is not a mirror/)
     await target.ok('link alter prod --topics orders.*,billing-.*,!audit,!twin')
     await target.ok('topics create audit')
     assert.deepEqual(await warned(), [])

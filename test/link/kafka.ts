@@ -267,7 +267,7 @@ describe(`a link to Kafka ${kafkaVersion}`, { concurrency: true }, () => {
     await source.send('jobs', 'forgotten')
     assert.match(
       (await target.mirror('move', 'jobs', ({ problem }) => problem !== null)).problem!,
-      /the source has 1 offsets that are not here/,
+      /the source has 1 offsets that were not replicated to this cluster/,
     )
   })
 

@@ -233,7 +233,9 @@ describe('a link to another Bayou', { concurrency: 5 }, () => {
     assert.equal(await target.send('events', '{"n":20}'), 2)
 
     const back = Target.of(await primaries.add(0))
-    await target.mirror('standby', 'events', ({ problem }) => /has 1 offsets that are not here.*copied up to 0:2,/.test(problem ?? ''))
+    await target.mirror('standby', 'events', ({ problem }) =>
+      /has 1 offsets that were not replicated.*replicated up to \(partition:offset\) 0:2,/.test(problem ?? ''),
+    )
     await target.ok('link delete standby')
     await back.ok('topics delete events')
     await back.ok('topics undelete events --as events-old')

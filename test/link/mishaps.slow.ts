@@ -127,7 +127,7 @@ describe('a link to another Bayou', { concurrency: 3 }, () => {
         /early: the group late still has members on the source cluster; they will receive no new records after the promotion/,
       )
       assert.equal(code, 0)
-      assert.match((await target.run('doctor')).out, /The group late still reads at the source/)
+      assert.match((await target.run('doctor')).out, /The group late is still consuming from the source cluster/)
     } finally {
       await leave()
     }

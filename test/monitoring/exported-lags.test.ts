@@ -21,5 +21,5 @@ test('neither abandoned nor healthy groups take the series of those that can rai
 test('the doctor says when series are left out', () => {
   const messagesOf = (lags: object[]) => checkLags(lags).flatMap(({ id, message }) => (id === 'group.series' ? message : []))
   assert.deepEqual(messagesOf(abandoned), [])
-  assert.match(messagesOf([...abandoned, stuck]).join(), /has 1001 pairs .* of which 0 are active/)
+  assert.match(messagesOf([...abandoned, stuck]).join(), /for 1001 group\/topic pairs, .* of which 0 are active/)
 })

@@ -91,7 +91,7 @@ test('lag has an age and a cause', async t => {
     const findings = (await api.call('GET /doctor', {})).findings.filter(({ id }) => id === 'group.lag')
     assert.deepEqual(findings.map(({ subject }) => subject).toSorted(), ['group blocked', 'group gone', 'group stuck'])
     const { stdout } = await run(process.execPath, ['bin/bayou.js', 'groups', 'describe', 'gone', '--broker', first.address, '--url', url])
-    assert.match(stdout, /The group has no member.*\n.*Start its consumers/)
+    assert.match(stdout, /The group has no members.*\n.*Start its consumers/)
   })
 
   await t.test('each cause fires its alert, and no other', { skip }, async () => {

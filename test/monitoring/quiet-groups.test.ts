@@ -160,7 +160,7 @@ test('a subscribed topic that the leader assigns to nobody has lag, and that cau
   const first = await shown(groupId, 'refunds')
   assert.deepEqual([first.records, first.cause, first.severity], ['2', 'not-assigned', 'info'])
   const { out } = await bayou({ BAYOU_BROKER: broker.address }, `groups describe ${groupId} --url ${url}`)
-  assert.match(out, /subscribes to refunds, but no partition of it is assigned/)
+  assert.match(out, /subscribes to refunds, but none of its partitions is assigned/)
   aheadMs += 600_000
   assert.equal((await shown(groupId, 'refunds')).severity, 'warning')
 })
@@ -169,14 +169,14 @@ test('a group with commits in only some partitions is named, as information', as
   await cluster.createTopic('jobs', broker, 3)
   await cluster.createTopic('letters', broker, 1)
   for (const name of ['jobs', 'letters']) await commit('workers', name, 0)
-  const text = /commits in jobs, but none in partitions 1, 2\. .*a restart skips/
+  const text = /committed offsets for jobs, but not for partitions 1, 2\. .*a restart skips/
   assert.equal((await shown('workers', 'jobs')).severity, 'info')
   assert.equal((await shown('workers', 'letters')).severity, undefined)
   assert.match((await bayou({ BAYOU_URL: url }, 'doctor')).out.replaceAll(/\s+/g, ' '), text)
   for (const port of [{ BAYOU_URL: url }, { BAYOU_BROKER: broker.address }]) {
     const { out } = await bayou(port, 'groups describe workers')
     assert.match(out, text)
-    assert.doesNotMatch(out, /commits in letters/)
+    assert.doesNotMatch(out, /committed offsets for letters/)
   }
   await subscribe('workers', 'letters')
   assert.equal((await shown('workers', 'jobs')).severity, undefined, 'it has left that topic')

@@ -73,7 +73,7 @@ test('new keys, a rule that expires objects, and a deleted journal', { skip }, a
 
   assert.partialDeepStrictEqual(await (await register(broker, 'int')).json(), { id: 1 })
   await minio.sh('mc rm --recursive --force company/lake/prod/meta/')
-  await assertError(broker, 'store.journal', /written again from memory/)
+  await assertError(broker, 'store.journal', /restored them from memory/)
   await send(broker, 'orders', 'third')
   await broker.kill()
   const next = await minio.startBroker()
@@ -111,7 +111,7 @@ test('a key that is overwritten keeps few versions, other keys keep all, and Obj
   await locked.delete([message])
   assert.equal(await locked.head(message), null)
   await eventually('a refusal', () => locked.put(keys[1]!, []).then(() => locked.pruningRefusal), 30_000)
-  assert.match(JSON.stringify(await checkRules(locked)), /"warning"[^}]*hints collect versions/)
+  assert.match(JSON.stringify(await checkRules(locked)), /"warning"[^}]*frequently overwritten objects cannot be deleted/)
 })
 
 test('at its quota, a bucket with versions is emptied by commands, also after a restart, and writes resume', { skip }, async t => {
@@ -135,7 +135,7 @@ test('at its quota, a bucket with versions is emptied by commands, also after a 
 
   await fill()
   await assert.rejects(minio.sh('bayou topics alter orders --config retention.ms=86400000 --yes'), FULL)
-  await assertError(broker, 'store.full', /no space/)
+  await assertError(broker, 'store.full', /out of space/)
   assert.match(await minio.sh('bayou topics delete logs --purge --yes'), /logs stays listed until/)
   await soon('the deletion', async () => !(await textOf(broker, '/api/v1/topics')).includes('logs'))
   await flush(broker, 'orders', 'second')
@@ -167,7 +167,7 @@ test('in a bucket that takes only small writes, a trim names the cure, and a pur
   )
   await Promise.all([
     assert.rejects(send(broker, 'orders', large())),
-    assertError(broker, 'store.full', /no space/).then(() =>
+    assertError(broker, 'store.full', /out of space/).then(() =>
       assert.rejects(minio.sh('bayou topics trim logs -p 0 --before 1 --yes'), FULL),
     ),
   ])

@@ -47,7 +47,7 @@ export class CompanyMinio {
       rmSync(minio.folder, { recursive: true, force: true })
     })
     await minio.restart('old')
-    assert.match(await minio.block('mc mb'), /those of lanes\/ and meta\/ expire[^]*^0 errors/m)
+    assert.match(await minio.block('mc mb'), /noncurrent versions under lanes\/ and meta\/ expire[^]*^0 errors/m)
     return minio
   }
 

@@ -17,14 +17,14 @@ async function findingsOn(store: MemoryStore): Promise<string[]> {
 }
 
 test('a correct store passes, and keeps only what it had', async () => {
-  assert.match((await findingsOn(new MemoryStore())).join('\n'), /^ok The store passes all \d+ checks of the contract\.$/)
+  assert.match((await findingsOn(new MemoryStore())).join('\n'), /^ok The store passes all \d+ compatibility checks\.$/)
 })
 
 test('a fault that the probe of a start does not see is named', async () => {
   const store = new MemoryStore()
   const list = store.list.bind(store)
   store.list = (prefix, options) => list(prefix, { ...options, limit: Math.min(options?.limit ?? 1000, 1000) })
-  assert.match((await findingsOn(store)).join('\n'), /^error The check that it lists more than one page has failed: .*$/)
+  assert.match((await findingsOn(store)).join('\n'), /^error The store failed the check that it lists more than one page: .*$/)
 })
 
 test('a secret in a wrong address is not repeated', async () => {
@@ -42,7 +42,7 @@ test('a store that refuses to abort an upload in parts gets a warning, and no pa
     steps.push(step.kind)
     return step.kind === 'abort' ? Promise.reject(new StoreError('denied', 'status 403')) : multipart(key, step)
   }
-  assert.equal((await findingsOn(store)).at(-1), 'warning An upload in parts has failed: status 403.')
+  assert.equal((await findingsOn(store)).at(-1), 'warning A multipart upload failed: status 403.')
   assert.deepEqual(steps, ['begin', 'abort'])
 })
 
@@ -51,6 +51,6 @@ test('a limit on the size of objects is named', async () => {
   const put = store.put.bind(store)
   store.put = (key, body) => (bodyBytes(body) > 10_000_000 ? Promise.reject(new StoreError('too-large', 'status 413')) : put(key, body))
   assert.deepEqual(await findingsOn(store), [
-    'error Data files have up to 64 MiB, but the store took no object of 16 MiB: status 413. It takes 8 MiB.',
+    'error Data files can be up to 64 MiB, but the store did not accept an object of 16 MiB: status 413. It accepts 8 MiB.',
   ])
 })

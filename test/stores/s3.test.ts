@@ -163,7 +163,7 @@ test('the doctor finds versions that never expire', async t => {
   const rules = (...all: string[]) => [200, `<LifecycleConfiguration>${all.join('')}</LifecycleConfiguration>`] as const
   const cases = [
     [s3Error(404, 'NoSuchLifecycleConfiguration'), /^warning .*lanes\/ and meta\//],
-    [rules(rule('p/lanes/', versions + markers), rule('p/meta/', versions), rule('', markers, 'Disabled')), /^warning .*of meta\//],
+    [rules(rule('p/lanes/', versions + markers), rule('p/meta/', versions), rule('', markers, 'Disabled')), /^warning .*under meta\//],
     [rules(rule('p/', versions), rule('', markers)), /^ok /],
     [s3Error(403, 'AccessDenied'), /^info .*life-cycle rules.*AccessDenied/],
   ] as const

@@ -47,7 +47,7 @@ const ROUNDS_AFTER_OUTAGE = 8
 const CONFIRMING_ROUNDS = 8
 
 const SCHEMAS_MAY_BE_LOST =
-  '. This broker had no copy of the schema registry: if subjects are missing, register no schema, because their ids would be used again'
+  '. This broker had no copy of the schema registry: if subjects are missing, do not register any schema, because the ids of the lost schemas would be reused'
 
 export interface JournalCheckParts {
   readonly audit: JournalAudit
@@ -71,7 +71,7 @@ export function journalCheck({ audit, schemas, clock, own, brokers, isStopping }
     severity: 'error',
     subject: 'store',
     message: sentence(text),
-    advice: `${advice}: see docs/DISASTER-RECOVERY.md.`,
+    advice: `${advice}. See docs/DISASTER-RECOVERY.md.`,
   })
   return {
     freshMs: 5000,
@@ -85,15 +85,21 @@ export function journalCheck({ audit, schemas, clock, own, brokers, isStopping }
       if (isThorough) wholeMs = clock.monotonic()
       if (verdict.kind === 'untrusted') return [{ ...finding(verdict.reason, 'Restore the store, and restart the broker'), halts: true }]
       if (verdict.kind === 'unreadable')
-        return [finding(`No broker could start, because the journal cannot be read: ${verdict.reason}`, 'Keep the brokers running')]
+        return [
+          finding(
+            `A broker would fail to start now, because the metadata journal cannot be read: ${verdict.reason}`,
+            'Keep the brokers running',
+          ),
+        ]
       if (verdict.kind === 'rewritten') [rewrittenMs, lackedSchemas] = [clock.monotonic(), schemas.lacksCopy]
       if (await schemas.rewriteIfLost(verdict.kind === 'rewritten')) rewrittenMs = clock.monotonic()
       if (isListing && !isStopping() && copiedAmong !== live.join() && (await schemas.loadCopy())) copiedAmong = live.join()
       if (clock.monotonic() - rewrittenMs >= REWRITTEN_MS) return []
-      const advice = 'Find the rule or the program that deletes objects. Before any restart, run bayou doctor --store STORE --verify'
+      const advice =
+        'Find the lifecycle rule or the program that deletes objects. Before you restart any broker, run bayou doctor --store STORE --verify'
       return [
         finding(
-          'Objects of the journal or the schema registry were deleted, and were written again from memory. Other objects may be lost' +
+          'Objects of the metadata journal or the schema registry were deleted from the store, and a broker restored them from memory. Other objects may be lost' +
             (lackedSchemas ? SCHEMAS_MAY_BE_LOST : ''),
           advice,
         ),
@@ -174,12 +180,12 @@ export function guaranteesCheck({ store, subject, env, isCloud, recoveries, brok
   })
   const examine = async (rounds: number): Promise<StoreFinding[]> => {
     for (let round = 1; await probe.holds(); round++) if (round === rounds) return []
-    const violation = `${store.description} has let several writers create the same key`
+    const violation = `${store.description} allowed several writers to create the same key`
     for (let round = 0; round < CONFIRMING_ROUNDS; round++) {
       await clock.sleep(confirmingPauseMs)
       if (!(await probe.holds())) return [{ ...finding(`${violation}, so conditional writes no longer protect records.`), halts: true }]
     }
-    return [finding(`${violation}, but not again in ${CONFIRMING_ROUNDS} further tests.`)]
+    return [finding(`${violation}, but this did not recur in ${CONFIRMING_ROUNDS} further tests.`)]
   }
   return {
     isDue(sinceMs) {

@@ -75,7 +75,7 @@ export async function statusOf(context: AdminContext, link: LinkRecord): Promise
     forward,
     paused,
     createdAt: createdMs,
-    problem: sync === null ? 'the coordinator does not answer' : (sync.problem ?? sync.groupsProblem ?? sync.schemas?.problem ?? null),
+    problem: sync === null ? 'the coordinator is not responding' : (sync.problem ?? sync.groupsProblem ?? sync.schemas?.problem ?? null),
     mirrors: [...linked, ...skipped].sort((a, b) => (a.name < b.name ? -1 : 1)),
     copiedGroups: sync?.groups.map(group => ({ ...group, topics: [...group.topics] })) ?? [],
     applications: sync?.applications?.map(one => shownApplication(context.journal.state, one)) ?? [],
@@ -87,20 +87,23 @@ export async function statusOf(context: AdminContext, link: LinkRecord): Promise
 function outsideWarnings(link: string, reports: readonly LinkReport[]): LinkStatus['warnings'] {
   const refused = Array.from(new Set(reports.flatMap(report => report.refused ?? [])), topic => ({
     topic,
-    message: `a client wants to create ${topic}, which the source has. ${linkOrExclude(link, topic)}`,
+    message: `a client tried to create the topic ${topic}, which exists on the source cluster. ${linkOrExclude(link, topic)}`,
   }))
   const twins = reports
     .flatMap(({ sync }) => sync?.twins ?? [])
     .map(topic => ({
       topic,
-      message: `the topic ${topic} here is no mirror of the source's, so their clients see different records. If that is meant, add !${topic} to the topics of the link ${link}.`,
+      message: `the local topic ${topic} is not a mirror of the source topic of that name, so clients of the two clusters see different records. If this is intended, add !${topic} to the topics of the link ${link}.`,
     }))
   return [...refused, ...twins]
 }
 
 function problemAfterPromotion({ ends = [] }: Mirror, leftBehind: number | undefined, [group]: readonly string[]): string | null {
   if (leftBehind === undefined)
-    return group === undefined ? null : `the group ${group} still reads at the source, where no new records arrive`
-  const from = ends.length > ENDS_SHOWN ? '' : `. It was copied up to ${ends.map((end, partition) => `${partition}:${end}`).join(',')}`
-  return `the source has ${leftBehind} offsets that are not here: a producer writes there, or the promotion was forced${from}`
+    return group === undefined ? null : `the group ${group} is still consuming from the source cluster, where no new records arrive`
+  const from =
+    ends.length > ENDS_SHOWN
+      ? ''
+      : `. It was replicated up to (partition:offset) ${ends.map((end, partition) => `${partition}:${end}`).join(',')}`
+  return `the source has ${leftBehind} offsets that were not replicated to this cluster: a producer is still writing to the source, or the promotion was forced${from}`
 }

@@ -226,7 +226,7 @@ export class Backfill {
   #tellStreams(): void {
     const text =
       `a backfill has changed columns of older rows up to version ${this.#snapshot.version}, and Delta and Iceberg streams that had read ` +
-      'these rows do not get the new values; start such streams again with a new checkpoint if they need them'
+      'these rows do not get the new values; restart such streams with a new checkpoint if they need the new values'
     tell(this.#shard.table, 'backfill', { severity: 'info', text }, forADay(this.#deps.env.clock))
   }
 

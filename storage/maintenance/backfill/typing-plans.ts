@@ -18,8 +18,8 @@ const UNKNOWN_MS_MAX = 3_600_000
 const tooManySchemas = {
   severity: 'warning',
   text:
-    `the rows have more than ${schemasMax} schemas, and those of the further ones miss later renames and defaults; ` +
-    'send fewer types of events to one topic, or let retention remove the rows of old versions',
+    `the rows use more than ${schemasMax} schemas, and later field renames and defaults are not applied to rows whose schema is beyond that limit; ` +
+    'send fewer event types to one topic, or wait for retention to remove the rows of old schema versions',
 } as const
 
 interface Inputs {

@@ -22,7 +22,7 @@ import { rangesOf } from '../rewriting.ts'
 import type { RewrittenShard } from '../rewriting.ts'
 import { isOfShard } from '../shard-files.ts'
 
-const BREAKS = 'so queries and jobs of delta-rs 1.6 fail with "Cannot cast column"'
+const BREAKS = 'so delta-rs 1.6 queries and jobs fail with "Cannot cast column"'
 
 /** Progress of a job that spans several maintenance passes: the keys of the files that were checked for this number of leaves. */
 const passes = new WeakMap<MaintainedTable, { readonly leaves: number; readonly checked: Set<string> }>()
@@ -101,13 +101,13 @@ async function* complete(
 ): JobSteps<StepOutcome> {
   try {
     if (!(await deps.parquet.lacksLeaves({ file: rangesOf(shard.table, file, deps.store), mapLeaves }))) return yield pause
-    const text = `some files lack a new field of a map, ${BREAKS}; wait until Bayou has rewritten them`
+    const text = `some data files do not have a newly added map field yet, ${BREAKS}; wait until Bayou has rewritten them`
     tell(shard.table, 'maps', { severity: 'info', text }, () => isUnchecked(shard))
     return yield { rewrites: [{ files: [file], rows: { kind: 'completed', mapLeaves } }] }
   } catch (err) {
     if (!isLasting(err)) throw err
     deps.observer.warn(shard.name, 'a file cannot get the new fields of a map; queries of delta-rs may fail', { path: file.path, err })
-    const text = `the file ${file.path} cannot get a new field of a map, ${BREAKS}; rewrite it with Spark, or use another reader`
+    const text = `a new map field cannot be added to the file ${file.path}, ${BREAKS}; rewrite it with Spark, or use another reader`
     tell(shard.table, 'map of a file', { severity: 'warning', text }, () => shard.table.snapshot.hasFile(file.path))
     return nothingDone
   }

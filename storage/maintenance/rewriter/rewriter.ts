@@ -146,8 +146,8 @@ function tellFeedReaders({ table }: RewrittenShard, { removes, cdc }: TableChang
   const { metadata, version } = table.snapshot
   if (!hasChangeDataFeed(metadata) || cdc !== undefined || !removes.some(({ dataChange }) => dataChange)) return
   const text =
-    `some commits up to version ${version} remove whole files without change data, at which table_changes of Trino fails; ` +
-    'begin it after that version, or read the change data feed with Spark or delta-rs'
+    `some commits up to version ${version} remove whole files without writing change data, which makes Trino's table_changes function fail; ` +
+    'start table_changes after that version, or read the change data feed with Spark or delta-rs'
   tell(table, 'feed', { severity: 'info', text }, forADay(env.clock))
 }
 

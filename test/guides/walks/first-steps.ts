@@ -50,7 +50,7 @@ export const walks: Walks = {
   },
 
   async 'docs/BUCKET.md'(reader) {
-    await reader.block('--contract', { prints: /passes all 16 checks of the contract[^]*^0 errors/m })
+    await reader.block('--contract', { prints: /passes all 16 compatibility checks[^]*^0 errors/m })
     const log = await reader.block('bayou serve')
     await reader.block('produce orders', { prints: /^fr,3\.5/m })
     await reader.sh(`kill -9 ${/"pid":(\d+)/.exec(log)![1]}`)

@@ -54,7 +54,7 @@ export const walks: Walks = {
     const proxy = await startTlsProxy(reader.env['AWS_ENDPOINT_URL']!, Number(reader.local('127.0.0.1:9443').split(':')[1]))
     try {
       reader.write('ca.crt', proxy.ca)
-      await reader.block('--contract', { prints: /at https:[^]*passes all 16 checks[^]*^0 errors[^]*"msg":"ready"/m })
+      await reader.block('--contract', { prints: /at https:[^]*passes all 16 compatibility checks[^]*^0 errors[^]*"msg":"ready"/m })
       await reader.stopBrokers()
     } finally {
       proxy.stop()

@@ -66,7 +66,7 @@ export const walks: Walks = {
   },
 
   async 'docs/STORES.md'(reader) {
-    await reader.block('--contract', { prints: /passes all 16 checks/ })
+    await reader.block('--contract', { prints: /passes all 16 compatibility checks/ })
     await reader.sh(`bayou serve --store s3://bucket/prefix --profile balanced\n${produce('orders', 'first-order')}`)
     await reader.block('bayou cost', { prints: /^total +\d[^]*a budget of \$140/m })
     await reader.sh('bayou cost --metrics http://127.0.0.1:9644/metrics --seconds 1 --store s3://bucket/prefix', {
@@ -83,7 +83,7 @@ export const walks: Walks = {
   async 'docs/UPGRADING.md'(reader) {
     await reader.sh('bayou serve --store s3://bucket/prefix')
     await reader.block('bayou cluster', { soon: / {2}ready / })
-    await reader.block('bayou doctor', { prints: /The journal can be read/ })
+    await reader.block('bayou doctor', { prints: /The metadata journal can be read/ })
   },
 
   async 'docs/LOG-MESSAGES.md'(reader) {

@@ -9,7 +9,7 @@ export const walks: Walks = {
     // Before the backfill has ended, the next message could make `amount` a string.
     await reader.inline('bayou table orders', { soon: /all rows have their columns[^]*amount\W+double/ })
     await reader.block('"amount":"unknown"', { prints: /1 row in "amount_string"/ })
-    await reader.inline('bayou table orders', { soon: /"amount" lacks values/ })
+    await reader.inline('bayou table orders', { soon: /some values of "amount" have a different type/ })
 
     await reader.block('bayou topics create traces')
     const span = { name: 'checkout', startTimeUnixNano: '1700000000000000000', endTimeUnixNano: '1700000000250000000' }

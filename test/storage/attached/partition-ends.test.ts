@@ -112,10 +112,13 @@ scenario('the status names the partitions whose consumers got a control record, 
   assert.equal(notices(), '')
   await consumed(logs[2]!)
   await consumed(logs[1]!)
-  assert.match(notices(), /^info: a control record ends partitions 1, 2, so groups of kafkajs keep a lag.*; .*autoCommitInterval$/)
+  assert.match(
+    notices(),
+    /^info: the last offset of partitions 1, 2 is a control record, so kafkajs consumer groups show lag.*; set autoCommitInterval in these consumers$/,
+  )
   await world.rows.append(`${b}1`)
   await endsOf(logs)
-  assert.match(notices(), /ends partition 2, so/)
+  assert.match(notices(), /offset of partition 2 is a control record, so/)
 })
 
 test('the status tells of a table with so many files that its offsets delay other clients', () => {

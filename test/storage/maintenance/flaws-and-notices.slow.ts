@@ -175,7 +175,7 @@ test('for a day after a backfill, the status and the doctor say that streams lac
     const table = { trouble: null, lagMs: 0, flushIntervalMs: 0, notices: noticesOf(topic.led.table) }
     const [finding] = checkTables([{ name: 'orders', table }])
     assert.deepEqual([finding.id, finding.severity], ['table.notice', 'info'])
-    assert.match(finding.advice, /^What helps: start such streams again/)
+    assert.match(finding.advice, /^Suggested fix: restart such streams/)
     const { clock } = world.env
     const later = clock.monotonic() + 24 * 3_600_000
     mock.method(clock, 'monotonic', () => later, { times: 1 })
@@ -234,7 +234,7 @@ test('a file of any size gets a new field of a map, and until then the status sa
         const { leaves } = typedSchemaOf(footerOf(await world.objects.get(`topics/orders/${key}`)))
         assert.equal(leaves.at(-1).path.at(-1), 'y')
       }
-      assert.match([...shown].join(), /info: some files lack a new field of a map, so queries and jobs of delta-rs/)
+      assert.match([...shown].join(), /info: some data files do not have a newly added map field yet, so delta-rs 1\.6 queries and jobs/)
       assert.deepEqual([topic.rows(), noticesIn(topic)], [21, ''])
     },
     { maintenance: { wholeBytesMax: 1000 } },
@@ -246,7 +246,7 @@ test('the status names a file that cannot get a new field of a map, as long as t
     mock.method(world.parquet, 'mergeByOffset', () => Promise.reject(new NotMergeableError('unfit')))
     await topic.flush('b={"m":{"k":{"x":1,"y":2}}}')
     await world.env.clock.sleep(120_000)
-    assert.match(noticesIn(topic), /^warning: the file \S+ cannot get a new field of a map[^\n]*$/)
+    assert.match(noticesIn(topic), /^warning: a new map field cannot be added to the file \S+[^\n]*$/)
     await topic.deleteRecords(0, 1)
     await world.until(() => noticesIn(topic) === '')
   }))
@@ -259,5 +259,5 @@ test('the status says when a table has more schemas than it follows', () =>
     await plans.plan([], marksOf(1000), {})
     assert.equal(noticesIn(topic), '')
     await plans.plan([], marksOf(1001), {})
-    assert.match(noticesIn(topic), /^warning: the rows have more than 1000 schemas/)
+    assert.match(noticesIn(topic), /^warning: the rows use more than 1000 schemas/)
   }))

@@ -36,8 +36,8 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     subject: 'cluster',
     message: sentence(reason),
     advice: isRestart
-      ? 'It is starting or stopping. Ask again in a minute.'
-      : 'Read the log of that broker. If it runs but does not answer, check its setting advertise.',
+      ? 'The broker is starting or stopping. Check again in a minute.'
+      : 'Check the log of that broker. If it is running but not responding, check its advertise setting.',
   }))
   const clients = [
     ...about('client'),
@@ -54,10 +54,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     ...store,
     ...about('store'),
     ...about('address'),
-    ...orFine(
-      about('security'),
-      ok('security.settings', 'security', 'No port lets the network read or change records without protection.'),
-    ),
+    ...orFine(about('security'), ok('security.settings', 'security', 'No port allows unprotected remote access to records.')),
     ...orFine(about('table'), ok('table.lag', 'tables', 'No table is overdue for a flush.')),
     ...transactions,
     ...about('duty'),
@@ -68,7 +65,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     ...(await derivedFindings(context)),
     ...ownerFindings(context),
     ...checkLinks(parts.broker.journal.state.links.size === 0 ? [] : await linkStatuses(context)),
-    ...orFine(clients, ok('client.usage', 'clients', 'No client of the last ten minutes wastes time or money.')),
+    ...orFine(clients, ok('client.usage', 'clients', 'No inefficient client behavior was detected in the last ten minutes.')),
   ])
 }
 
@@ -78,7 +75,9 @@ async function derivedFindings(context: BrokerContext): Promise<Finding[]> {
   const findings = topics.flatMap(({ id, name, derivation }): Finding[] => {
     const [state, problem] = [derivation!.state, problems.get(id)]
     if (state === 'running' && problem === undefined) return []
-    const message = sentence(state === 'paused' ? 'It is paused' : `It ${state === 'stopped' ? 'has stopped' : 'is held up'}: ${problem}`)
+    const message = sentence(
+      `The derived topic ${state === 'paused' ? 'is paused' : `${state === 'stopped' ? 'has stopped' : 'is stalled'}: ${problem}`}`,
+    )
     const severity = state === 'stopped' ? 'error' : 'warning'
     return [{ id: 'derived.topic', severity, subject: `topic ${name}`, message, advice: `See bayou derive status ${name}.` }]
   })
@@ -92,7 +91,7 @@ async function catalogFindings({ parts: { broker }, caller }: BrokerContext): Pr
     id: 'catalog.topic',
     severity: 'info',
     subject: `topic ${topic.name}`,
-    message: sentence(`It matches catalog.topics, but is not published: ${whyNot(topic)!.reason}`),
+    message: sentence(`The topic matches catalog.topics, but is not published: ${whyNot(topic)!.reason}`),
     advice: whyNot(topic)!.hint ?? null,
   }))
 }

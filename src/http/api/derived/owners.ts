@@ -7,7 +7,7 @@ import { anonymous } from '../../../security/principal.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { hidingTopics } from './hidden-topics.ts'
 
-const ADVICE = 'Check each with bayou derive status. Delete it, or become its owner with bayou derive alter.'
+const ADVICE = 'Check each topic with bayou derive status. Then delete it, or take ownership of it with bayou derive alter.'
 
 export async function ownerWarnings(user: string, context: BrokerContext): Promise<string[]> {
   await context.parts.broker.leaders.refresh('derived topics')
@@ -25,7 +25,7 @@ export function ownerFindings(context: BrokerContext): Finding[] {
   return [...byOwner(context)].flatMap(([user, owned]): Finding[] => {
     if (users.has(user) || user === anonymous.name || (config['http.auth'] === 'bearer' && user === 'http-token')) return []
     const isDeleted = !takesTokens && !owned.every(mayBeDeclared)
-    const message = `${isDeleted ? 'There is no such user.' : 'It was deleted, or needs no password.'} ${goOnText(user, owned, context)}`
+    const message = `${isDeleted ? 'This user does not exist.' : 'This user was deleted, or does not use a password.'} ${goOnText(user, owned, context)}`
     return [{ id: 'derived.owner', severity: isDeleted ? 'warning' : 'info', subject: `user ${user}`, message, advice: ADVICE }]
   })
 }
@@ -36,5 +36,5 @@ function byOwner({ parts }: BrokerContext): Map<string, TopicRecord[]> {
 
 function goOnText(user: string, owned: readonly TopicRecord[], { caller }: BrokerContext): string {
   const names = owned.map(({ name }) => name)
-  return `These derived topics go on with the rights of ${user}: ${names.map(hidingTopics(names, caller)).sort().join(', ')}.`
+  return `These derived topics keep running with the permissions of ${user}: ${names.map(hidingTopics(names, caller)).sort().join(', ')}.`
 }
