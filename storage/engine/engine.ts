@@ -10,7 +10,7 @@ import { SMALL_FLUSH_BYTES } from '../flush/data-files.ts'
 import { unflushedBytes } from '../flush/table-position.ts'
 import { TrialTyping } from '../flush/trial-typing.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
-import { skipsOf } from '../journal/cluster-state.ts'
+import { liveIncarnations, skipsOf } from '../journal/cluster-state.ts'
 import { storedTopic, storedTopicOfShard } from '../journal/soft-deleted-topics.ts'
 import { obstacleTo } from '../journal/obstacles.ts'
 import { firstShardId, shardIdOf } from '../journal/shards.ts'
@@ -192,6 +192,10 @@ export class StorageEngine implements PartitionHost {
       scope,
       writer: this.#writer,
       checkpoints: this.#checkpoints,
+      // Peers may need a skip too, and cannot append it before they have this entry, which a hung host makes slow to read.
+      onSkipped: () => {
+        for (const peer of liveIncarnations(deps.journal.state)) this.offers.offerEntries(peer.incarnation)
+      },
     })
     this.duties = new Duties(shared)
     this.#deadLanes = new DeadLanes(shared)

@@ -36,6 +36,8 @@ export interface LockedSegmentsConfig {
   readonly journal: Journal
   readonly writer: LaneWriter
   readonly checkpoints: Pick<LaneCheckpoints, 'hold' | 'unhold'>
+  /** Called when the journal has a new skip. */
+  readonly onSkipped: () => void
   readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void
 }
 
@@ -143,7 +145,7 @@ export class LockedSegments {
 
   /** Returns whether the journal has the skip. Tries until that is known, and rejects if the engine ends first. */
   async #record(range: SeqRange, key: string): Promise<boolean> {
-    const { scope, journal, writer, warn } = this.#deps
+    const { scope, journal, writer, onSkipped, warn } = this.#deps
     const { incarnation } = writer.lane
     const isIn = (state: JournalState): boolean => isSkipped(range.fromSeq, skipsOf(state, writer.lane))
     const changes = (state: JournalState): JournalChange[] =>
@@ -156,6 +158,7 @@ export class LockedSegments {
     }
     if (!isIn(journal.state)) return false
     scope.spawn(() => this.#delete(range))
+    onSkipped()
     warn('the store has locked a segment of the write-ahead log; its records are written again', { key })
     return true
   }

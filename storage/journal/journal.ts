@@ -10,7 +10,7 @@ import type { Env } from '../env.ts'
 import type { CreateOnceOptions } from '../log/create-once.ts'
 import type { LogAppendOutcome } from '../log/put-if-absent-log.ts'
 import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
-import { provingAbsence } from '../objects/absence.ts'
+import { isListed, provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError, isFull } from '../objects/object-store.ts'
 import { journalKey } from '../paths.ts'
@@ -257,7 +257,8 @@ export class Journal {
     const unchecked: NumberedEntry[] = []
     // The state may advance meanwhile, by an append or by `adopt`.
     let next = this.#state.version + 1
-    for await (const { version, entry } of this.#log.entriesAfter(next - 1, 1, this.#options.locksKeys?.())) {
+    const readEntry = this.#locksKeys ? (version: LogVersion) => this.#readIfListed(version) : undefined
+    for await (const { version, entry } of this.#log.entriesAfter(next - 1, 1, readEntry)) {
       if (!this.#mayBeTrimmed(version)) {
         this.#applied(version, entry)
         next++
@@ -271,6 +272,30 @@ export class Journal {
     if (await this.#isTrimmed(next, known)) return await this.#load()
     for (const read of unchecked) this.#applied(read.version, read.entry)
     this.#floor.noteCurrent(began)
+  }
+
+  get #locksKeys(): boolean {
+    return this.#options.locksKeys?.() === true
+  }
+
+  async #readIfListed(version: LogVersion): Promise<JournalEntry | null> {
+    if (!(await isListed(this.#store, journalKey(version)))) return null
+    return await this.#unlessKnown(version, this.#log.read(version), entry => entry)
+  }
+
+  /**
+   * Settles as `request` does, or earlier if entry `version` becomes known in another way and `resultOf` has a result for it. While a MinIO
+   * host hangs, a read of an entry takes 30 s, and the locks of its readers block the writers that have lost it (ADR 212).
+   */
+  async #unlessKnown<T>(version: LogVersion, request: Promise<T>, resultOf: (entry: JournalEntry) => T | undefined): Promise<T> {
+    const { promise, resolve } = Promise.withResolvers<T>()
+    const check = (): void => {
+      const known = this.#newestEntries.find(one => one.version === version)
+      const result = known && resultOf(known.entry)
+      if (result !== undefined) resolve(result)
+    }
+    check()
+    return await Promise.race([request, promise]).finally(this.watch(check))
   }
 
   /** Reads the journal anew from a snapshot. */
@@ -305,8 +330,7 @@ export class Journal {
     if (!this.#mayBeTrimmed(version)) return false
     const isWitness = known.version < version && this.#mayBeTrimmed(known.version) && this.#floor.isRecent(known.currentAt)
     // While a MinIO host hangs, a read of an existing object takes 30 s, but a listing does not.
-    if (isWitness && this.#options.locksKeys?.() !== true && (await this.#log.read(known.version))?.commitId === known.commitId)
-      return false
+    if (isWitness && !this.#locksKeys && (await this.#log.read(known.version))?.commitId === known.commitId) return false
     return version < (await this.#floor.read())
   }
 
@@ -314,11 +338,19 @@ export class Journal {
   async #write(batch: readonly Pending[], version: LogVersion, entry: JournalEntry): Promise<LogAppendOutcome<JournalEntry>> {
     const began = this.#floor.now()
     const known = this.#known()
-    const onRetry: CreateOnceOptions['onRetry'] = ({ cause }) => void (this.#isStoreFull = isFull(cause))
+    const over = new AbortController()
+    const onRetry: CreateOnceOptions['onRetry'] = ({ cause }) => {
+      if (!over.signal.aborted) this.#isStoreFull = isFull(cause)
+    }
     let outcome: LogAppendOutcome<JournalEntry>
     try {
-      outcome = await this.#log.append(version, entry, { ...this.#options.createOnce, onRetry, signal: this.#closing.signal })
+      const signal = AbortSignal.any([this.#closing.signal, over.signal])
+      const appended = this.#log.append(version, entry, { ...this.#options.createOnce, onRetry, signal })
+      const lostTo = (winner: JournalEntry): LogAppendOutcome<JournalEntry> | undefined =>
+        winner.commitId === entry.commitId ? undefined : { kind: 'lost', winner }
+      outcome = await (this.#locksKeys ? this.#unlessKnown(version, appended, lostTo) : appended)
     } finally {
+      over.abort()
       this.#isStoreFull = false
     }
     if (outcome.kind === 'aborted' || !this.#mayBeTrimmed(version)) return outcome

@@ -4,7 +4,6 @@
  */
 import { encodeChecked, parseChecked } from '../json/checked-json.ts'
 import type { Env } from '../env.ts'
-import { isListed } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { LogVersion } from '../types.ts'
@@ -71,18 +70,18 @@ export class PutIfAbsentLog<E extends LogEntry> {
 
   /**
    * Entries after `version` one by one, read as they come: cheap when there are few, one request when there are none. A caller that expects
-   * many says how many to ask for at first. With `listsFirst`, a key is read only if a listing has it.
+   * many says how many to ask for at first.
    */
   async *entriesAfter(
     version: LogVersion,
     expected = 1,
-    listsFirst = false,
+    read = (at: LogVersion): Promise<E | null> => this.read(at),
   ): AsyncGenerator<{ readonly version: LogVersion; readonly entry: E }> {
     let at = version
     let ahead = expected
     for (;;) {
       const versions = Array.from({ length: ahead }, (_, i) => at + 1 + i)
-      const entries = await Promise.all(versions.map(v => (listsFirst ? this.#readIfListed(v) : this.read(v))))
+      const entries = await Promise.all(versions.map(v => read(v)))
       for (const entry of entries) {
         if (entry === null) return
         at++
@@ -90,10 +89,6 @@ export class PutIfAbsentLog<E extends LogEntry> {
       }
       ahead = Math.min(readsInFlight, ahead * 2)
     }
-  }
-
-  async #readIfListed(version: LogVersion): Promise<E | null> {
-    return (await isListed(this.#store, this.#options.keyOf(version))) ? await this.read(version) : null
   }
 
   #decode(bytes: Uint8Array, version: LogVersion): E {

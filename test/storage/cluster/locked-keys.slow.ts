@@ -121,6 +121,28 @@ scenario('while reads take 30 s and block heartbeats, no broker is replaced, als
   await s.assertNoFailover()
 })
 
+scenario('while reads take 30 s, three brokers with locked segments do not wait for the entries of each other', async s => {
+  const topics = await s.nodes[0].createTopics(6)
+  await s.cluster.produce(topics)
+  await s.cluster.pass(5000)
+  const engines = s.nodes.map(({ broker }) => broker.engine)
+  const offer = (to, entries) => engines.find(({ incarnation }) => incarnation === to).offers.receive(entries)
+  // An offer is slower than a poll, and than the competing writes.
+  for (const { offers } of engines) offers.send = (to, entries) => void s.cluster.pass(1500).then(() => offer(to, entries))
+  const locked = engines.map(({ lane, committedSeq }) => laneSegmentKey(lane.brokerId, lane.incarnation, committedSeq))
+  s.gateAll(async (operation, key) => {
+    if (isWrite(operation) && locked.includes(key)) await s.cluster.pass(LOCK_MS)
+    else if (operation.startsWith('get') && (await s.cluster.store.head(key)) !== null) await s.cluster.pass(30_000)
+  })
+  const pauseMs = await s.cluster.produce(topics)
+  assert.ok(pauseMs < 15_000, `${pauseMs} ms`)
+  const state = await s.cluster.state()
+  assert.deepEqual(
+    engines.map(({ lane }) => skipsOf(state, lane).length),
+    [1, 1, 1],
+  )
+})
+
 scenario('polls never read a journal entry that does not exist', async s => {
   const missing = []
   s.gateAll(async (operation, key) => {
