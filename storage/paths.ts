@@ -109,9 +109,12 @@ export function heartbeatKey(incarnation: Incarnation): string {
   return `${heartbeatPrefix}${incarnation}`
 }
 
-/** Written while a heartbeat is late, in case the store has locked its key; a hint. It follows the heartbeat in listings. */
-export function spareHeartbeatKey(incarnation: Incarnation): string {
-  return `${heartbeatKey(incarnation)}.spare`
+/**
+ * One of these is written while a heartbeat is late, in case the store has locked its key; hints. There are several, because each host of a
+ * rolling restart may lock one. They follow the heartbeat in listings.
+ */
+export function spareHeartbeatKeys(incarnation: Incarnation): string[] {
+  return [1, 2, 3, 4].map(n => `${heartbeatKey(incarnation)}.spare-${n}`)
 }
 
 /** Produce requests on their way to another zone. They are deleted by age, and no recovery reads them. */

@@ -4,7 +4,7 @@ import type { BundleId } from '../journal/cluster-changes.ts'
 import { jsonFields } from '../journal/json-fields.ts'
 import type { JsonFields } from '../journal/json-fields.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { heartbeatKey, spareHeartbeatKey } from '../paths.ts'
+import { heartbeatKey, spareHeartbeatKeys } from '../paths.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 
 /** Bytes per second, in and out. */
@@ -73,13 +73,14 @@ export async function readHeartbeat(store: ObjectStore, incarnation: Incarnation
 }
 
 /**
- * Returns when the spare heartbeat was written, by the store's clock; null unless it is newer than the heartbeat. It uses a listing, which
+ * Returns when the last spare heartbeat was written, by the store's clock; null unless it is newer than the heartbeat. It uses a listing, which
  * neither takes a lock nor waits for one. Throws StoreErrors.
  */
 export async function spareHeartbeatMs(store: ObjectStore, incarnation: Incarnation): Promise<number | null> {
-  const listed = await store.list(heartbeatKey(incarnation), { limit: 2 })
+  const spareKeys = spareHeartbeatKeys(incarnation)
+  const listed = await store.list(heartbeatKey(incarnation), { limit: 1 + spareKeys.length })
   const writtenMs = (key: string): number => listed.find(object => object.key === key)?.modifiedMs ?? -Infinity
-  const spareMs = writtenMs(spareHeartbeatKey(incarnation))
+  const spareMs = Math.max(...spareKeys.map(writtenMs))
   return spareMs > writtenMs(heartbeatKey(incarnation)) ? spareMs : null
 }
 

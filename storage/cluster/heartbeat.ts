@@ -3,10 +3,10 @@
  * the journal.
  *
  * A store that locks keys can block the heartbeat for minutes while all other writes succeed. So a renewal that is late there also writes
- * a *spare heartbeat*, an empty object under a second key, which counts as a sign of life (ADR 210).
+ * a *spare heartbeat*, an empty object under another key, which counts as a sign of life (ADR 210).
  */
 import { isLive } from '../journal/cluster-state.ts'
-import { heartbeatKey, spareHeartbeatKey } from '../paths.ts'
+import { heartbeatKey, spareHeartbeatKeys } from '../paths.ts'
 import { Alarm } from '../tasks/alarm.ts'
 import { within } from '../tasks/timeout.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
@@ -34,7 +34,8 @@ export class Heartbeat {
   readonly #alarm: Alarm
   #count = 0
   #inflight = 0
-  #sparesInflight = 0
+  /** The keys of spare heartbeats whose write is in flight, and so may be locked. */
+  readonly #busySpares = new Set<string>()
   #dueMs = Infinity
   #renewedMs = -Infinity
   #tookMs = 0
@@ -96,7 +97,7 @@ export class Heartbeat {
   /** Deletes the heartbeat of a fenced process, which may have written it after its lane was retired. Never rejects. */
   async remove(): Promise<void> {
     const { store, incarnation } = this.#deps
-    const keys = [heartbeatKey(incarnation), ...(this.#hasSpare ? [spareHeartbeatKey(incarnation)] : [])]
+    const keys = [heartbeatKey(incarnation), ...(this.#hasSpare ? spareHeartbeatKeys(incarnation) : [])]
     if (this.#count > 0) await store.delete(keys).catch(() => undefined)
   }
 
@@ -119,17 +120,18 @@ export class Heartbeat {
 
   async #writeSpare(): Promise<boolean> {
     const { env, store, journal, incarnation, signal } = this.#deps
-    if (this.#sparesInflight >= INFLIGHT_MAX || signal.aborted) return false
+    const key = spareHeartbeatKeys(incarnation).find(one => !this.#busySpares.has(one))
+    if (key === undefined || signal.aborted) return false
     const startedMs = env.clock.monotonic()
     this.#hasSpare = true
-    this.#sparesInflight++
+    this.#busySpares.add(key)
     try {
-      await store.put(spareHeartbeatKey(incarnation), [])
+      await store.put(key, [])
     } catch {
       // If the heartbeat fails too, its error is logged.
       return false
     } finally {
-      this.#sparesInflight--
+      this.#busySpares.delete(key)
     }
     this.#noteRenewal(startedMs)
     if (!isLive(journal.state, incarnation)) await this.remove()

@@ -12,7 +12,7 @@ import { endOfSkips } from '../lane/skips.ts'
 import type { LaneId } from '../lane/types.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { heartbeatKey, laneCheckpointKey, laneTransferPrefix, spareHeartbeatKey } from '../paths.ts'
+import { heartbeatKey, laneCheckpointKey, laneTransferPrefix, spareHeartbeatKeys } from '../paths.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 import type { Duty } from '../tasks/duties.ts'
 
@@ -91,7 +91,7 @@ export class DeadLanes {
     const { brokerId, incarnation } = lane
     const keys = [
       heartbeatKey(incarnation),
-      ...(locksKeys?.() === true ? [spareHeartbeatKey(incarnation)] : []),
+      ...(locksKeys?.() === true ? spareHeartbeatKeys(incarnation) : []),
       ...(await checkpointSeqs(store, lane)).map(seq => laneCheckpointKey(brokerId, incarnation, seq)),
     ]
     for await (const page of listPages(store, laneTransferPrefix(brokerId, incarnation))) keys.push(...page.map(({ key }) => key))

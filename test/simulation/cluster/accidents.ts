@@ -2,7 +2,7 @@
 import type { BundleId } from '../../../storage/journal/cluster-changes.ts'
 import { isLive } from '../../../storage/journal/cluster-state.ts'
 import { downRule } from '../../support/faulty-store.ts'
-import { laneCheckpointKey, heartbeatKey, laneSegmentKey, spareHeartbeatKey } from '../../../storage/paths.ts'
+import { laneCheckpointKey, heartbeatKey, laneSegmentKey } from '../../../storage/paths.ts'
 import { newestTwo } from '../disk.ts'
 import { describe } from '../sim-broker.ts'
 import type { SimBroker } from '../sim-broker.ts'
@@ -89,7 +89,7 @@ export function lockSegments(world: ClusterWorld, { engine }: SimBroker, ms: num
 /** For `ms`, writes of the broker's heartbeat time out. */
 export function lockHeartbeat(world: ClusterWorld, { engine, door }: SimBroker, ms: number): void {
   const until = { operations: ['put'], untilMs: world.env.nowMs + ms } as const
-  const spare = { ...until, prefix: spareHeartbeatKey(engine!.incarnation), delayMs: [0.1, 5] } as const
+  const spare = { ...until, prefix: `${heartbeatKey(engine!.incarnation)}.spare`, delayMs: [0.1, 5] } as const
   const lock = { ...until, prefix: heartbeatKey(engine!.incarnation), failBefore: 1, delayMs: [2100, 2400], error: 'timeout' } as const
   door.rules = [spare, lock, ...door.rules]
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { skipsOf } from '../../../storage/journal/cluster-state.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
-import { heartbeatKey, journalKey, laneSegmentKey, spareHeartbeatKey } from '../../../storage/paths.ts'
+import { heartbeatKey, journalKey, laneSegmentKey, spareHeartbeatKeys } from '../../../storage/paths.ts'
 import { keysOf } from '../engine/support.ts'
 import { Members, session } from './support.ts'
 
@@ -26,12 +26,12 @@ async function setUp(cluster) {
   const now = () => cluster.env.clock.monotonic()
   const gateAll = gate => nodes.forEach(node => (node.gate = gate))
   /** Writes of the keys time out, and every request takes `latencyMs` longer. */
-  const lock = (keys, latencyMs = 0) => {
+  const lock = (keys, latencyMs = 0, timeoutMs = 10_000) => {
     const endMs = now() + LOCK_MS
     gateAll(async (operation, key) => {
       await cluster.pass(latencyMs)
       if (!isWrite(operation) || !keys.includes(key) || now() > endMs) return
-      await cluster.pass(10_000)
+      await cluster.pass(timeoutMs)
       throw new StoreError('timeout', 'no answer')
     })
   }
@@ -83,12 +83,23 @@ scenario('a broker that dies after a locked heartbeat is replaced in time, and i
   await s.cluster.pass(20_000)
   s.gateAll(null)
   await s.cluster.pass(15_000)
-  const spare = () => keysOf(s.cluster.store, spareHeartbeatKey(s.engine.incarnation))
+  const spare = () => keysOf(s.cluster.store, spareHeartbeatKeys(s.engine.incarnation)[0])
   assert.equal((await spare()).length, 1)
   s.leader.kill()
   assert.ok((await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3)) < session.timeoutMs)
   await s.cluster.produce([s.topic])
   await s.cluster.until(async () => (await spare()).length === 0, 120_000)
+})
+
+scenario('hosts that end one after the other lock the heartbeat and two spare ones, and cause no failover', async s => {
+  const keys = [heartbeatKey(s.engine.incarnation), ...spareHeartbeatKeys(s.engine.incarnation)]
+  for (const count of [1, 2, 3]) {
+    // A broker's store tries each write four times.
+    s.lock(keys.slice(0, count), 0, 40_000)
+    await s.cluster.pass(30_000)
+  }
+  await s.cluster.pass(60_000)
+  await s.assertNoFailover()
 })
 
 scenario('a broker whose heartbeat is locked still replaces a dead one', async s => {
