@@ -188,7 +188,7 @@ describe('queries', { concurrency: 2 }, () => {
     assert.deepEqual(await rowsOf(api, sql), [
       ['shop.eu.sales', 'shop.eu.sales', 'page-views', 'Clicks', 'twin', 'Twin', 'system.log', 'topics.x', 'x', 'é', 0, 'twinTwin'],
     ])
-    await refused(api.call('GET /sql/tables/:name', { name: 'TWIN' }), 400, 'INVALID_SQL', /twin or Twin/)
+    await refused(api.call('GET /sql/tables/:name', { name: 'TWIN' }), 400, 'INVALID_SQL', /twin and Twin/)
     await refused(rowsOf(api, 'FROM page-views'), 400, 'INVALID_SQL', /^Parser Error: syntax error.*double quotes/s)
   })
 
