@@ -55,7 +55,7 @@ function Present({ title, content, decoded, subject, file }: ContentProps & { co
             {typeNames[decoded.type]}, id {decoded.schema?.slice(0, 10)}
           </a>
         )}
-        <span className="segments end" role="group" aria-label={`${title} format`}>
+        <span className="segments end" role="group" aria-label={`${title} display format`}>
           {formats.map(name => (
             <button key={name} type="button" aria-pressed={name === format} onClick={() => setFormat(name)}>
               {name}

@@ -265,7 +265,7 @@ describe('the console', needsBrowser, () => {
     await field(page, 'Start').selectOption('latest')
     await page.getByRole('searchbox').fill('ODD')
     await page.keyboard.press('Enter')
-    await sees(page, '100 hits')
+    await sees(page, '100 results')
     await button(page, 'Continue').click()
     await sees(page, '150 results in all 300 records')
     assert.equal((await exported(page, 'all', 'jsonl')).trim().split('\n').length, 150)
