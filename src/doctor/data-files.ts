@@ -17,6 +17,7 @@ import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { RangeReader } from '../../storage/parquet/byte-source.ts'
 import type { ParquetCodec } from '../../storage/parquet/parquet-codec.ts'
 import { ParquetWorkerError } from '../../storage/parquet/threads/parquet-workers.ts'
+import type { Verified, VerifyOptions } from '../../storage/parquet/verify.ts'
 import { deltaCommitKey, isOwnDataFile } from '../../storage/paths.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../topics/topic-names.ts'
 import type { Finding } from './finding.ts'
@@ -50,7 +51,7 @@ interface LostFile {
   readonly how: string
 }
 
-type Verdict = 'intact' | 'unchecked' | { readonly how: string }
+type Verdict = 'intact' | 'unchecked' | { readonly how: string } | Exclude<Verified, boolean>
 
 interface CheckedTable {
   readonly subject: string
@@ -73,7 +74,13 @@ export async function findLostFiles(
   const unchecked: Finding[] = []
   await atOnce(FILES_AT_ONCE, [...first.allFiles()], async file => {
     const verdict = await verdictOf(check, table, file)
-    if (typeof verdict === 'object') defects.push({ file, ...verdict })
+    if (isLost(verdict)) defects.push({ file, ...verdict })
+    else if (typeof verdict === 'object') {
+      const message = `Consumers cannot read ${keyOf(table, file)}: ${verdict.refusal}.`
+      const advice =
+        'If the file has changed, restore it from a copy. Otherwise rewrite or delete its rows with another Delta program. --repair does not remove it.'
+      unchecked.push({ id: 'table.file', severity: 'error', subject, message, advice })
+    }
     const message = `${file.path} could not be fully verified, because it has an absolute path, an unsupported compression codec or a row group that is too large.`
     if (verdict === 'unchecked') unchecked.push({ id: 'table.unchecked', severity: 'warning', subject, message, advice: null })
   })
@@ -88,8 +95,8 @@ export async function findLostFiles(
  */
 export async function defectOf(check: FileCheck, key: string, bytes?: number): Promise<string | null> {
   const size = bytes ?? (await provingAbsence(check.store).head(key))?.bytes
-  const verdict = size === undefined ? { how: 'is missing' } : await verdictOfObject(check, key, size, false)
-  return typeof verdict === 'object' ? verdict.how : null
+  const verdict = size === undefined ? { how: 'is missing' } : await verdictOfObject(check, key, size, { isOwn: false })
+  return isLost(verdict) ? verdict.how : null
 }
 
 /** One finding for each lost file of the table of a topic. Throws StoreError. */
@@ -130,6 +137,10 @@ export async function checkDataFiles(check: FileCheck, topic: TopicRecord, first
   return [...unchecked, ...lost.map(findingOf)]
 }
 
+function isLost(verdict: Verdict): verdict is { readonly how: string } {
+  return typeof verdict === 'object' && 'how' in verdict
+}
+
 function stillIn(snapshot: SnapshotView, files: readonly LostFile[]): LostFile[] {
   return files.flatMap(({ file, how }) => {
     const present = snapshot.file(file.path)
@@ -149,11 +160,11 @@ function readerOf(store: ObjectStore, key: string, size: number): RangeReader {
 async function verdictOf(check: FileCheck, table: CheckedTable, file: TableFile): Promise<Verdict> {
   const { path, objectBytes, deletionVector } = file
   if (isAbsolutePath(path)) return 'unchecked'
-  // With `isOwn`, the values are decoded too. That is skipped for a file of an earlier release, which may have wrong Parquet levels:
+  // With `isOwn`, the Parquet library decodes the values too. That is skipped for a file of an earlier release, which may have wrong Parquet levels:
   // consumers can read them, but the Parquet library may not.
   const isOwn = table.hasOwnFiles && isOwnDataFile(path) && file.hasUncheckedLevels !== true
-  const verdict = await verdictOfObject(check, keyOf(table, file), objectBytes, isOwn)
-  if (typeof verdict === 'object' || deletionVector === null) return verdict
+  const verdict = await verdictOfObject(check, keyOf(table, file), objectBytes, { isOwn, hasRecords: table.hasOwnFiles })
+  if (isLost(verdict) || deletionVector === null) return verdict
   try {
     if ((await readDeletionVector(check.store, table.location, deletionVector)) !== null) return verdict
     return { how: `has lost its deletion vector, ${deletionVectorKey(table.location, deletionVector)}` }
@@ -163,12 +174,13 @@ async function verdictOf(check: FileCheck, table: CheckedTable, file: TableFile)
   }
 }
 
-async function verdictOfObject({ store, parquet }: FileCheck, key: string, bytes: number, isOwn: boolean): Promise<Verdict> {
+async function verdictOfObject({ store, parquet }: FileCheck, key: string, bytes: number, options: VerifyOptions): Promise<Verdict> {
   const end = await provingAbsence(store).getRange(key, Math.max(0, bytes - PARQUET_MAGIC.length), bytes + 1)
   if (end === null) return { how: 'is missing' }
   if (!PARQUET_MAGIC.equals(end)) return { how: `is not a Parquet file of the expected size (${bytes} bytes)` }
   try {
-    return (await parquet.verify({ file: readerOf(store, key, bytes), isOwn })) ? 'intact' : 'unchecked'
+    const verified = await parquet.verify({ file: readerOf(store, key, bytes), ...options })
+    return verified === true ? 'intact' : verified === false ? 'unchecked' : verified
   } catch (error) {
     if (error instanceof ParquetWorkerError && error.kind === 'format') return { how: `is damaged: ${(error.cause as Error).message}` }
     throw error

@@ -33,6 +33,8 @@ export interface BulkPlanOptions {
   readonly isQuiet: boolean
   /** Files that span more partitions are first divided by `planArrangement`. */
   readonly partitionsMax: number
+  /** Such files end a run. */
+  readonly isDamaged?: (file: TableFile) => boolean
 }
 
 export interface BulkPlan {
@@ -53,6 +55,7 @@ export function planBulkMerges(
     file.modifiedMs > options.nowMs - AGE_MAX_MS &&
     weightOf(file) <= mergedBytesMax &&
     widthOf(snapshot, file) <= options.partitionsMax &&
+    options.isDamaged?.(file) !== true &&
     isMergeable(file)
   const isWorthWaiting = (file: TableFile): boolean =>
     weightOf(file) >= WAITING_BYTES_MIN.file && weightOf(file) >= widthOf(snapshot, file) * WAITING_BYTES_MIN.slice && fits(file)

@@ -35,7 +35,7 @@ export interface MergePlanOptions {
   readonly growth?: number
   /** Prefers the run with the largest files, which takes the small ones between them along. */
   readonly largestFirst?: boolean
-  /** Files that wait for a bulk merge (`bulk-plan.ts`). They end a run. */
+  /** Files that wait for a bulk merge (`bulk-plan.ts`), or are damaged. They end a run. */
   readonly isReserved?: (file: TableFile) => boolean
 }
 

@@ -99,6 +99,7 @@ export interface EngineDependencies {
     | 'collectKeys'
     | 'countSuperseded'
     | 'searchTombstones'
+    | 'verify'
     | 'backfill'
     | 'planColumns'
     | 'mergeByKey'

@@ -4,9 +4,12 @@ import type { BulkPlan, BulkPlanOptions } from '../delta/bulk-plan.ts'
 import { mergedBytesMax } from '../delta/file-weight.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import type { MergePlan } from '../delta/merge-plan.ts'
+import type { TableFile } from '../delta/snapshot.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { abandonedAfterMs, abortAbandoned } from '../objects/uploads.ts'
+import { DamagedFileError } from '../parquet/errors.ts'
 import type { MaintainedShard, MaintenanceDependencies } from './job.ts'
+import { damageOf } from './rewriter/damaged-files.ts'
 import type { JobSteps } from './rewriter/step.ts'
 import { isLive } from './rewriting.ts'
 import { smallFilesOf } from './shard-files.ts'
@@ -39,7 +42,8 @@ export class BulkMerges {
     if (!mayShare || !hasRoom || env.clock.monotonic() < this.#restsUntilMs) return nothing
     const small = smallFilesOf(this.#shard)
     const partitionsMax = partitions.end > PARTITIONS.max ? PARTITIONS.block : PARTITIONS.max
-    return planBulkMerges(table.snapshot, small.shared, small.partitions, { ...options, nowMs: env.clock.now(), partitionsMax })
+    const isDamaged = (file: TableFile): boolean => damageOf(table, file) !== undefined
+    return planBulkMerges(table.snapshot, small.shared, small.partitions, { ...options, nowMs: env.clock.now(), partitionsMax, isDamaged })
   }
 
   /** The table must have its turn (`bulk-turns.ts`). Returns whether the files were merged. Throws what a step throws. */
@@ -56,7 +60,7 @@ export class BulkMerges {
       return isDone
     } catch (err) {
       const isRefused = isLasting(err) || (err instanceof StoreError && !err.retriable)
-      if (scope.isClosed || (!isRefused && ++this.#failures < FAILURES_MAX)) throw err
+      if (scope.isClosed || err instanceof DamagedFileError || (!isRefused && ++this.#failures < FAILURES_MAX)) throw err
       observer.warn(name, 'large data files cannot be written; for an hour, merges write smaller ones', { err })
       this.#failures = 0
       this.#restsUntilMs = env.clock.monotonic() + REST_MS

@@ -151,6 +151,7 @@ export interface MaintenanceDependencies extends RewritingDependencies {
     | 'mergeByKey'
     | 'backfill'
     | 'planColumns'
+    | 'verify'
   >
   readonly checkpoints: CheckpointEngine
   readonly options: TableMaintenanceOptions

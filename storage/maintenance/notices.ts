@@ -7,10 +7,13 @@ import type { Incident } from '../delta/incidents.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import type { Clock } from '../env.ts'
 import type { Notice } from '../types.ts'
+import { damagesOf } from './rewriter/damaged-files.ts'
 
 type Subject = 'backfill' | 'updates' | 'schemas' | 'maps' | 'map of a file' | 'feed'
 
 const SHOWN_MS = 24 * 3_600_000
+/** The doctor names all of them. */
+const DAMAGED_FILES_MAX = 10
 
 const notices = new WeakMap<DeltaTable, Map<Subject, { readonly notice: Notice; readonly holds: () => boolean }>>()
 
@@ -27,7 +30,11 @@ export function noticeOf(table: DeltaTable, subject: Subject): Notice | undefine
 }
 
 export function noticesOf(table: DeltaTable): Notice[] {
-  return Array.from(notices.get(table)?.keys() ?? []).flatMap(subject => noticeOf(table, subject) ?? [])
+  const damaged = damagesOf(table).slice(0, DAMAGED_FILES_MAX)
+  return [
+    ...damaged.map(({ error }): Notice => ({ severity: 'warning', text: error.message })),
+    ...Array.from(notices.get(table)?.keys() ?? []).flatMap(subject => noticeOf(table, subject) ?? []),
+  ]
 }
 
 /** Turns recent incidents into notices. Times are cut to the minute, so that shards that find the same incident produce the same notice. */

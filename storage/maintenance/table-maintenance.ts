@@ -10,6 +10,7 @@ import { Serial } from '../tasks/serial.ts'
 import type { MaintainedShard, MaintainedTable, MaintenanceDependencies, MaintenanceJob } from './job.ts'
 import { checkpointJob } from './jobs/checkpoint.ts'
 import { FIRST_CLEAN_UP_MS, logCleanUpJob, vacuumJob } from './jobs/clean-up.ts'
+import { damagedFilesJob } from './jobs/damaged-files.ts'
 import { keyCompactionJob } from './jobs/key-compaction.ts'
 import { locateRowsJob } from './jobs/locate-rows.ts'
 import { deletionJob } from './jobs/log-start-deletion.ts'
@@ -29,6 +30,7 @@ import { TableScheduler } from './scheduler.ts'
 const firstJobs: readonly MaintenanceJob[] = [repeatedRowsJob, locateRowsJob, deletionJob]
 /** The other jobs, in the order in which a maintenance pass runs them. */
 const laterJobs: readonly MaintenanceJob[] = [
+  damagedFilesJob,
   misstatedFilesJob,
   misleveledFilesJob,
   sweepJob,

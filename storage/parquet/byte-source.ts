@@ -1,5 +1,7 @@
 /** Sources for the bytes of a Parquet file: memory, or ranges of an object in the store. */
 import { ParquetFormatError } from './errors.ts'
+import { checkedFooter, footerChecksumBytes } from './format/footer-checksum.ts'
+import { assertConsistent } from './format/footer-consistency.ts'
 import { footerLength, footerTailBytes, parseFooter } from './format/footer.ts'
 import type { ParquetFooter } from './format/footer.ts'
 
@@ -37,7 +39,7 @@ const footerBytesMax = 64 * 1024 * 1024
 /** A range is a row group at most. */
 const rangeBytesMax = 1024 * 1024 * 1024
 
-/** Throws ParquetFormatError if the file is no Parquet file, and what `read` rejects with. */
+/** Throws ParquetFormatError if the file is no Parquet file or its footer is damaged, and what `read` rejects with. */
 export async function readFooter(file: RangeReader, parse = parseFooter): Promise<ParquetFooter> {
   const tailStart = Math.max(0, file.size - tailBytesOf(file.size))
   const tail = await readExactly(file, tailStart, file.size)
@@ -45,7 +47,12 @@ export async function readFooter(file: RangeReader, parse = parseFooter): Promis
   const end = file.size - footerTailBytes
   const start = end - length
   if (start < 4 || length > footerBytesMax) throw new ParquetFormatError(`no Parquet file: a footer of ${length} bytes in ${file.size}`)
-  return parse(start >= tailStart ? tail.subarray(start - tailStart, end - tailStart) : await readExactly(file, start, end))
+  const from = Math.max(0, start - footerChecksumBytes)
+  const bytes = from >= tailStart ? tail.subarray(0, end - tailStart) : await readExactly(file, from, end)
+  const { footer, hasChecksum } = checkedFooter(bytes, length)
+  const parsed = parse(footer)
+  if (!hasChecksum) assertConsistent(parsed)
+  return parsed
 }
 
 /** The bytes [start, end). Throws ParquetFormatError when the file is shorter than its metadata says. */

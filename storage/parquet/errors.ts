@@ -8,6 +8,14 @@ export class ParquetFormatError extends Error {
   }
 }
 
+/** A data file of Bayou has failed the check of `verify.ts`. */
+export class DamagedFileError extends ParquetFormatError {
+  constructor(key: string, cause: Error) {
+    const remedy = 'Restore it from a copy, or remove it and its records from the table with "bayou doctor --verify --repair"'
+    super(`the data file ${key} is damaged (${cause.message}). ${remedy}`, { cause })
+  }
+}
+
 /** A column has a type that the table's schema does not allow for it. */
 export class UnsupportedColumnError extends Error {
   /** `type` is an Arrow format string, or the kind of the column. */

@@ -3,25 +3,20 @@
  * merges. Those of an earlier merge are copied.
  */
 import { readExactly } from './byte-source.ts'
-import { ParquetFormatError } from './errors.ts'
 import { timestampsOf } from './file-slices.ts'
-import { pathOf, summaryOf } from './format/chunk-summary.ts'
-import { nameInFile } from './format/column-chunk.ts'
-import type { ChunkSummary, Leaf, WrittenChunk } from './format/column-chunk.ts'
-import { concatenate, footerHasFieldIds, parsedGroup, partitionRange } from './format/footer.ts'
+import type { ChunkSummary, WrittenChunk } from './format/column-chunk.ts'
+import { concatenate, footerHasFieldIds, partitionRange } from './format/footer.ts'
 import type { RowGroup } from './format/footer.ts'
 import { compressPagesAgain } from './format/page-codec.ts'
 import type { WrittenRowGroup } from './format/row-group-writer.ts'
 import { templateColumn } from './format/typed-schema.ts'
-import { checksumOf, notesIn, parseNote } from './group-notes.ts'
+import { NotedGroups, checkedChunks, notesIn } from './group-notes.ts'
 import type { GroupNote } from './group-notes.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import { release } from './release.ts'
 import { isWorthKeeping } from './row-group-sizes.ts'
 import type { FileLayout, GroupFacts, TopicFileWriter } from './topic-file-writer.ts'
 
-/** Each chunk takes memory until its file ends, and a hundred bytes of the footer, whose size readers limit. */
-const extraChunksMax = 30_000
 /** NULLs count as payload. A row group that is far smaller than its payload is mostly headers and dictionaries, which joining saves. */
 const payloadRatioMax = 24
 /** Smaller chunks gain too little to be compressed again. */
@@ -36,9 +31,8 @@ const skippedChunks = 15
 export class KeptGroups {
   readonly #writer: TopicFileWriter
   readonly #layout: FileLayout & { readonly compressionLevel: number }
-  /** The leaves of the merged file, and the index of each by its path in a file. */
-  readonly #leaves: readonly Leaf[]
-  readonly #places: ReadonlyMap<string, number>
+  /** For the leaves of the merged file. */
+  readonly #noted: NotedGroups
   readonly #notes = new Map<OpenFile['footer'], readonly string[]>()
   /** By leaf: how many chunks may still be skipped, and up to which ratio of their compressed size to their plain one. */
   readonly #skips = new Map<number, { left: number; readonly ratioMax: number }>()
@@ -51,8 +45,7 @@ export class KeptGroups {
       const notes = deleted === null && footerHasFieldIds(footer) === (layout.fieldIds ?? false) ? notesIn(footer) : []
       if (notes.length > 0 && writer.writesNotes) this.#notes.set(footer, notes)
     }
-    this.#leaves = this.#notes.size === 0 ? [] : writer.leaves()
-    this.#places = new Map(this.#leaves.map(({ path }, at) => [JSON.stringify(path.map(nameInFile)), at]))
+    this.#noted = new NotedGroups(this.#notes.size === 0 ? [] : writer.leaves())
   }
 
   /**
@@ -61,20 +54,15 @@ export class KeptGroups {
    */
   async keep({ reader, footer }: OpenFile, meta: RowGroup, partition: number | undefined): Promise<boolean> {
     const text = this.#notes.get(footer)?.[meta.index]
-    if (!text || this.#writer.extraChunks > extraChunksMax) return false
-    const group = parsedGroup(meta)
-    const places = group.chunks.map(chunk => this.#places.get(JSON.stringify(pathOf(chunk))) ?? -1)
-    if (places.length !== this.#leaves.length || places.includes(-1)) return false
-    const described = { rows: group.rows, chunks: group.chunks.map((chunk, at) => summaryOf(chunk, this.#leaves[places[at]!]!)) }
-    const note = parseNote(text, described)
-    if (note === null || partitionRange(footer, meta)?.min !== partition) return false
+    const noted = text && this.#writer.takesSmallGroups ? this.#noted.read(text, meta) : null
+    if (noted === null || partitionRange(footer, meta)?.min !== partition) return false
+    const { group, note, described, places } = noted
     const facts = factsOf(described, note, partition)
     if (facts === null || !isWorthKeeping(group.rows, note.payloadBytes, this.#layout)) return false
     if (!isWorthKeeping(group.rows, Math.min(note.payloadBytes, payloadRatioMax * (group.end - group.start)), this.#layout)) return false
 
     const bytes = await readExactly(reader, group.start, group.end)
-    const stored = group.chunks.map(({ start, end }) => bytes.subarray(start - group.start, end - group.start))
-    if (checksumOf(stored) !== note.pagesChecksum) throw new ParquetFormatError(`damaged pages in row group ${group.index}: wrong checksum`)
+    const stored = checkedChunks(noted, bytes)
     const level = Math.max(note.level, this.#layout.compressionLevel)
     const chunks: WrittenChunk[] = []
     for (const [at, summary] of described.chunks.entries())

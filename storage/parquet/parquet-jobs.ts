@@ -22,6 +22,7 @@ import type { BackfillOptions } from './backfill.ts'
 import type { RowColumns } from './row-columns.ts'
 import type { TimeQuery } from './time-query.ts'
 import type { FileLayout, WrittenFile } from './topic-file-writer.ts'
+import type { VerifyOptions } from './verify.ts'
 
 export interface ParquetJob<Code = unknown, Request = object, Result = unknown, Packed = unknown> {
   /** `foreign`: for attached tables and appended rows, which can have threads of their own. */
@@ -283,7 +284,7 @@ const jobs = {
     pool: 'foreign',
     priority: 'long',
     code: () => import('./verify.ts'),
-    run: ({ verifyFile }, request: OneFile & { readonly isOwn: boolean }, { files }) => verifyFile(files[0]!, request),
+    run: ({ verifyFile }, request: OneFile & VerifyOptions, { files }) => verifyFile(files[0]!, request),
   }),
   /** Matches the rows of files that were removed from a table with the rows of the files that were added. */
   matchRows: job({

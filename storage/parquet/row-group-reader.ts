@@ -11,6 +11,7 @@ import type { TypedRows } from '../values/typed-columns.ts'
 import { readColumn } from './format/column-reader.ts'
 import { columnChunk, columnMeta, excerpt, footerOf, parsedGroup } from './format/footer.ts'
 import type { ColumnChunk, ParquetFooter, RowGroup } from './format/footer.ts'
+import { assertPageChecksums } from './format/page-checksums.ts'
 import { codecUncompressed } from './format/page-codec.ts'
 import { PagedColumn } from './format/paged-column.ts'
 import { printedLeaves } from './format/printed-leaves.ts'
@@ -406,16 +407,22 @@ export class RowGroupReader {
   /** Fetches the chunks of some columns; the whole row group with one read if it is not large. */
   async #chunks(columns: ReadonlySet<string>): Promise<BytesOf> {
     const meta = this.#meta
+    const within =
+      (whole: Uint8Array): BytesOf =>
+      chunk =>
+        whole.subarray(chunk.start - meta.start, chunk.end - meta.start)
     if (this.#bytes === null && !this.#isNarrow && meta.end - meta.start <= wholeRowGroupBytesMax) {
-      this.#bytes = await readExactly(this.#reader, meta.start, meta.end)
+      const whole = await readExactly(this.#reader, meta.start, meta.end)
+      assertPageChecksums(this.#footer, meta.chunks, within(whole))
+      this.#bytes = whole
     }
-    const whole = this.#bytes
-    if (whole !== null) return chunk => whole.subarray(chunk.start - meta.start, chunk.end - meta.start)
+    if (this.#bytes !== null) return within(this.#bytes)
+    const wanted = meta.chunks.filter(({ column }) => columns.has(column))
     const chunks = new Map<number, Uint8Array>()
-    for (const chunk of meta.chunks) {
-      if (columns.has(chunk.column)) chunks.set(chunk.start, await readExactly(this.#reader, chunk.start, chunk.end))
-    }
-    return chunk => chunks.get(chunk.start)!
+    for (const chunk of wanted) chunks.set(chunk.start, await readExactly(this.#reader, chunk.start, chunk.end))
+    const bytesOf: BytesOf = chunk => chunks.get(chunk.start)!
+    assertPageChecksums(this.#footer, wanted, bytesOf)
+    return bytesOf
   }
 }
 

@@ -3,6 +3,7 @@
  * group, and keeps the statistics for the Delta log.
  */
 import { typingKey } from '../values/auto/marks.ts'
+import { templatesMax } from '../values/typed-columns.ts'
 import type { TypedColumns } from '../values/typed-columns.ts'
 import { FileMarks } from './file-marks.ts'
 import { encodeSlices, slicesKey } from './file-slices.ts'
@@ -20,6 +21,7 @@ import type { NullCounts, Range, RowColumns } from './row-columns.ts'
 import { packed, writeRowGroup, writeTopicFile } from './format/row-group-writer.ts'
 import type { ChangeType, RowBounds, WrittenRowGroup } from './format/row-group-writer.ts'
 import { borderShare, isWorthKeeping, rowBytes, rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
+import { sharesTemplates } from './template-limit.ts'
 import { topicColumns } from './topic-schema.ts'
 import type { TopicColumn } from './topic-schema.ts'
 
@@ -90,6 +92,9 @@ export interface GroupFacts extends Omit<RowBounds, 'partitions'> {
   readonly templates: number
 }
 
+/** Each chunk takes memory until its file ends, and a hundred bytes of the footer, whose size readers limit. */
+const extraChunksMax = 30_000
+
 export class TopicFileWriter {
   /** The caller adds rows here. The constructor clears it. */
   readonly columns: RowColumns
@@ -108,6 +113,8 @@ export class TopicFileWriter {
   #bytes = 0
   #unpackedBytes = 0
   #templates = 0
+  /** The row group has reached the limit of templates, and goes on all the same. */
+  #outgrowsTemplates = false
   #offsets: Range | null = null
   #micros: Range | null = null
   readonly #nulls: Record<TopicColumn, number> = { offset: 0, timestamp: 0, timestampType: 0, key: 0, value: 0, headers: 0 }
@@ -170,6 +177,17 @@ export class TopicFileWriter {
     if (this.columns.rows >= rowGroupRows || this.columns.payloadBytes >= rowGroupBytes) this.#cut()
   }
 
+  /**
+   * Ends the row group if it has no space for another template, unless rows that are stored as bytes are cheaper. For rewrites, after
+   * each row. It invalidates earlier results of `RowColumns.mark`.
+   */
+  cutAtTemplateLimit(): void {
+    const { typed, rows } = this.columns
+    if (typed === null || typed.templates.length < templatesMax || this.#outgrowsTemplates) return
+    if (this.takesSmallGroups && sharesTemplates(typed, rows)) this.#cut()
+    else this.#outgrowsTemplates = true
+  }
+
   /** Whether the row group is so large that it has to end after this row, even if that is in the middle of a batch or chunk. */
   get isOverfull(): boolean {
     const { rowGroupRows, rowGroupBytes } = this.#layout
@@ -187,9 +205,10 @@ export class TopicFileWriter {
     return this.#rowGroups.length
   }
 
-  /** How many more column chunks the file has than it would have in full row groups, roughly. */
-  get extraChunks(): number {
-    return (this.#rowGroups.length - this.#unpackedBytes / this.#layout.rowGroupBytes) * (this.#rowGroups[0]?.chunks.length ?? 0)
+  /** False once the file has far more column chunks than it would have in full row groups. */
+  get takesSmallGroups(): boolean {
+    const extraGroups = this.#rowGroups.length - this.#unpackedBytes / this.#layout.rowGroupBytes
+    return extraGroups * (this.#rowGroups[0]?.chunks.length ?? 0) <= extraChunksMax
   }
 
   /** Returns the pages of the row groups that were finished since the last call. `finish` then leaves them out of the file. */
@@ -243,6 +262,7 @@ export class TopicFileWriter {
     const group = writeRowGroup(columns, bounds, this.#layout, this.#page, this.#changeType)
     this.#add(this.#layout.packed ? packed(group) : group, facts, this.#layout.compressionLevel)
     columns.clear()
+    this.#outgrowsTemplates = false
   }
 
   #add(group: WrittenRowGroup, { offsets, micros, slices, nulls, payloadBytes, templates }: GroupFacts, level: number): void {

@@ -4,7 +4,9 @@
  */
 import { isLasting } from '../delta/locate-files.ts'
 import type { DecodeFileOptions, DecodedFile } from '../parquet/decode.ts'
+import { ParquetFormatError } from '../parquet/errors.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
+import { messageOf } from '../tasks/message-of.ts'
 import { Slots } from '../tasks/slots.ts'
 import type { FilePlace, RowSource } from './places.ts'
 import { NOTHING_AHEAD, isDecodedJointly, isLargeAndForeign } from './table-files.ts'
@@ -39,7 +41,7 @@ export class DecodeJobs {
   }
 
   /**
-   * Rejects with ParquetFormatError, UnsupportedColumnError or another error of the Parquet workers, and with FileGoneError, StoreError.
+   * Rejects with a ParquetFormatError that names the files, with another error of the Parquet workers, and with FileGoneError, StoreError.
    */
   async decode(source: RowSource, files: readonly FilePlace[], options: DecodeFileOptions, ahead: Ahead): Promise<DecodedFile> {
     const [file] = files
@@ -87,9 +89,12 @@ export class DecodeJobs {
     try {
       return await this.#slots.run(() => job(closers))
     } catch (error) {
+      if (!isLasting(error)) throw error
       // Drop what is cached of the files: the bytes may have been damaged on their way, or the file may be repaired.
-      if (isLasting(error)) for (const file of files) this.#files.forget(source, file)
-      throw error
+      for (const file of files) this.#files.forget(source, file)
+      const keys = files.map(({ path }) => `${source.location}/${path}`).join(' or ')
+      const message = `the data file ${keys} cannot be read (${messageOf(error)}). Run "bayou doctor --verify" for the remedy`
+      throw new ParquetFormatError(message, { cause: error })
     } finally {
       for (const close of closers) close()
     }

@@ -42,6 +42,11 @@ export class StandInParquet implements Codec {
     return false
   }
 
+  async verify({ file }: RequestOf<'verify'>): Promise<boolean> {
+    await rowsOfAll([file], undefined)
+    return true
+  }
+
   async encode(request: EncodeRequest): Promise<EncodedFile> {
     const batches = request.batches.values()
     const runs = request.runs ?? [{ ...request, partition: -1, batches: request.batches.length }]

@@ -39,7 +39,7 @@ test('a footer cannot make the broker count rows for ever', async () => {
   const { metadata } = footerOf(file)
   for (const rows of [2 ** 50, 2 ** 29, -1]) {
     const groups = structList(metadata, 4).map(group => patched(group, { 3: i64Field(rows) }))
-    const forged = concatenate([file, ...footerBytes(patched(metadata, { 4: listOf(thriftType.struct, groups) }))])
+    const forged = concatenate([file, ...footerBytes(patched(metadata, { 4: listOf(thriftType.struct, groups), 6: null }))])
     await assert.rejects(new InlineParquet().countNewRows({ file: forged, ...placement }), /number of rows|when it is decoded/)
   }
 })

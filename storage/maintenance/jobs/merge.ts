@@ -8,10 +8,12 @@ import { planArrangement, planMerge, planOf, quietTable } from '../../delta/merg
 import type { MergePlan, MergePlanOptions } from '../../delta/merge-plan.ts'
 import { isClosing } from '../../delta/typing.ts'
 import { StoreError, isTooLarge } from '../../objects/object-store.ts'
+import { DamagedFileError } from '../../parquet/errors.ts'
 import { TimeSlice } from '../../tasks/time-slices.ts'
 import { mergeOf, splitByShard } from '../arrangement.ts'
 import { BulkMerges } from '../bulk-merges.ts'
 import type { MaintainedTable, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
+import { damageOf } from '../rewriter/damaged-files.ts'
 import type { JobSteps } from '../rewriter/step.ts'
 import { newestModifiedMs } from '../rewriting.ts'
 import { smallFilesOf } from '../shard-files.ts'
@@ -49,6 +51,11 @@ export const mergeJob: MaintenanceJob = {
       return done
     } catch (error) {
       if (isTooLarge(error)) deps.budget.mergedBytes /= 2
+      if (error instanceof DamagedFileError) {
+        // The next pass merges the other files.
+        table.committedAtMs ??= committedAtMs
+        table.requestPass()
+      }
       // Keep the merge pending, because there may be no further commit to make it due again.
       if (isTooLarge(error) || (error instanceof StoreError && error.retriable)) {
         table.committedAtMs ??= committedAtMs
@@ -116,7 +123,10 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
       plan => bulk.run(plan),
     )
     budget.bulkTurns.end(table)
-    const ordinary = (): MergePlanOptions => ({ ...limits, isReserved: planBulk().isReserved })
+    const ordinary = (): MergePlanOptions => {
+      const { isReserved } = planBulk()
+      return { ...limits, isReserved: file => isReserved(file) || damageOf(shard.table, file) !== undefined }
+    }
     yield* series(() => planArrangement(shard.table.snapshot, ordinary(), smallFilesOf(shard).shared), inMemory)
     const [options, timeSlice] = [ordinary(), new TimeSlice(env.clock)]
     for (const partition of smallFilesOf(shard).partitions) {

@@ -17,7 +17,7 @@ import type { ColumnPath } from '../../values/value-fields.ts'
 import type { NewChangeFile, NewFile, RewritingDependencies } from '../rewriting.ts'
 
 export interface RewriterDependencies extends RewritingDependencies {
-  readonly parquet: Pick<ParquetCodec, 'mergeByOffset' | 'mergeShared' | 'mergeBulk' | 'mergeByKey' | 'backfill'>
+  readonly parquet: Pick<ParquetCodec, 'mergeByOffset' | 'mergeShared' | 'mergeBulk' | 'mergeByKey' | 'backfill' | 'verify'>
   readonly options: RewriterOptions
 }
 

@@ -7,7 +7,7 @@ import { dataFileKey } from '../../delta/snapshot.ts'
 import { assertLed } from '../../flush/table-position.ts'
 import { joinBody } from '../../objects/keys.ts'
 import type { ParquetInput } from '../../parquet/byte-source.ts'
-import { NotMergeableError } from '../../parquet/errors.ts'
+import { DamagedFileError, NotMergeableError } from '../../parquet/errors.ts'
 import type { ChangeType } from '../../parquet/format/row-group-writer.ts'
 import type { OffsetRanges } from '../../parquet/merge-shared.ts'
 import type { WrittenFile } from '../../parquet/topic-file-writer.ts'
@@ -17,6 +17,7 @@ import type { NewChangeFile, NewFile, RewritingDependencies, RewrittenShard } fr
 import { piecesOf } from './pieces.ts'
 import { backfilledParts } from './backfilled-rows.ts'
 import { uploadSuccessors } from './bulk-successors.ts'
+import { explained } from './damaged-files.ts'
 import { RowCheck, keepsAll } from './row-check.ts'
 import type { Rewrite, RewriterDependencies, Staged } from './step.ts'
 import { obstacleOf, rememberUnfit } from './unfit-files.ts'
@@ -52,7 +53,6 @@ export async function writeSuccessors(
   const { files, rows, modifiedMs = newestModifiedMs(files) } = rewrite
   const check = await RowCheck.of(table.snapshot, files, rows, deps.env.clock)
   if (!files.every(({ path }) => table.snapshot.hasFile(path))) return null
-  if (rewrite.bulk !== undefined) return { files, adds: await uploadSuccessors(shard, files, rewrite.bulk, check, deps), held: [] }
   const partition = files[0]!.partition ?? -1
   const adds: AddFile[] = []
   const changes: NewChangeFile[] = []
@@ -62,6 +62,7 @@ export async function writeSuccessors(
   let rowsDropped = 0
   let rederivedRows = 0
   try {
+    if (rewrite.bulk !== undefined) return { files, adds: await uploadSuccessors(shard, files, rewrite.bulk, check, deps), held: [] }
     for (const file of files) {
       const obstacle = obstacleOf(shard, file, rows.kind)
       if (obstacle !== undefined) throw new NotMergeableError(`${file.path}: ${obstacle}`)
@@ -86,9 +87,11 @@ export async function writeSuccessors(
     // order in the commit does not depend on timing.
     const last = new Set(held.map(({ add }) => add))
     return { files, adds: [...adds.filter(add => !last.has(add)), ...last], held, rowsDropped, changes, filled: [...filled], rederivedRows }
-  } catch (error) {
-    if (files.length === 1 && isLasting(error)) rememberUnfit(table, files[0]!, rows.kind, (error as Error).message)
+  } catch (cause) {
     await discard(shard, [{ adds, changes }], deps)
+    const error = await explained(shard, files, cause, deps)
+    if (files.length === 1 && isLasting(error) && !(error instanceof DamagedFileError))
+      rememberUnfit(table, files[0]!, rows.kind, (error as Error).message)
     throw error
   }
 }

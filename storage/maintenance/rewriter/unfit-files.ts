@@ -10,6 +10,7 @@ import { isOwnDataFile } from '../../paths.ts'
 import type { Offset } from '../../types.ts'
 import { sourceIdOf } from '../rewriting.ts'
 import type { RewrittenShard } from '../rewriting.ts'
+import { damageOf } from './damaged-files.ts'
 import type { SurvivingRows } from './step.ts'
 
 /** Failure reasons by file id and kind of rewrite: a file that cannot be backfilled may still be merged. */
@@ -25,7 +26,7 @@ export function rememberUnfit(table: DeltaTable, file: TableFile, kind: Survivin
 
 /** Returns why this kind of rewrite failed for the file before; undefined if it did not. */
 export function failureOf(table: DeltaTable, file: TableFile, kind: SurvivingRows['kind']): string | undefined {
-  return failures.get(table)?.get(sourceIdOf(file))?.reasons.get(kind)
+  return damageOf(table, file) ?? failures.get(table)?.get(sourceIdOf(file))?.reasons.get(kind)
 }
 
 /**

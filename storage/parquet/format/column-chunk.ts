@@ -1,4 +1,5 @@
 /** Writes the pages of one leaf column in a row group, and what the footer says about them. Source: parquet.thrift. */
+import { crc32 } from 'node:zlib'
 import type { LeafType } from '../../values/leaf-column.ts'
 import { listStep, mapStep } from '../../values/repeats.ts'
 import type { Bound, Bounds } from './bounds.ts'
@@ -6,7 +7,7 @@ import { columnChunk, columnMeta } from './footer.ts'
 import { flag, nested, physical, structOf } from './footer-structs.ts'
 import type { ThriftFields } from './footer-structs.ts'
 import type { PageBuffer } from './page-buffer.ts'
-import { codecNumberOf, compressBody } from './page-codec.ts'
+import { codecNumberOf, compressBody, pageChecksumField } from './page-codec.ts'
 import type { PageCompression } from './page-codec.ts'
 import type { ColumnLevels, PageLevel } from './page-level.ts'
 import { i32Field, i64Field, listOf, thriftType, writeThriftStruct } from './thrift-compact.ts'
@@ -104,7 +105,10 @@ export class Chunk {
     const plain = this.#page.bytes()
     const body = compressBody(plain, this.#compression, this.#level.next)
     this.#level.wrote(plain.length, body.length)
-    const header = writeThriftStruct(structOf({ 1: i32Field(type), 2: i32Field(plain.length), 3: i32Field(body.length), ...form }))
+    const checksum = this.#compression === 'zstd' ? {} : { [pageChecksumField]: i32Field(crc32(body) | 0) }
+    const header = writeThriftStruct(
+      structOf({ 1: i32Field(type), 2: i32Field(plain.length), 3: i32Field(body.length), ...checksum, ...form }),
+    )
     this.#pages.push(header, body)
     this.#bytes += header.length + body.length
     this.#uncompressedBytes += header.length + plain.length

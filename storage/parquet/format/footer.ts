@@ -13,6 +13,7 @@ import { offsetLimit } from '../../limits.ts'
 import { messageOf } from '../../tasks/message-of.ts'
 import { ParquetFormatError } from '../errors.ts'
 import { hasFieldIds, withFieldIds } from './field-ids.ts'
+import { footerChecksumOf } from './footer-checksum.ts'
 import { physical } from './footer-structs.ts'
 import { codecUncompressed, codecZstd, compressPages, decompressPages, isReadableCodec, plainBytesOf } from './page-codec.ts'
 import { release } from '../release.ts'
@@ -82,7 +83,7 @@ const outlinedBytesMin = 4096
 export const footerTailBytes = 8
 const text = new TextDecoder('utf-8', { ignoreBOM: true })
 
-const fileMetaData = { schema: 2, rows: 3, rowGroups: 4, keyValues: 5, createdBy: 6, columnOrders: 7 } as const
+export const fileMetaData = { schema: 2, rows: 3, rowGroups: 4, keyValues: 5, createdBy: 6, columnOrders: 7 } as const
 export const schemaElement = { type: 1, repetition: 3, name: 4, children: 5, converted: 6, logical: 10 } as const
 const rowGroupField = { columns: 1, totalBytes: 2, rows: 3, sortingColumns: 4, fileOffset: 5, compressedBytes: 6, ordinal: 7 } as const
 export const columnChunk = {
@@ -330,7 +331,7 @@ export function sideBySide(file: Uint8Array, added: readonly Uint8Array[]): Uint
     [fileMetaData.rowGroups]: listOf(thriftType.struct, groups),
     [fileMetaData.columnOrders]: listOf(thriftType.struct, [...orders, ...structList(right.metadata, fileMetaData.columnOrders)]),
   })
-  return concatenate([...parts, ...footerBytes(metadata)])
+  return concatenate([...parts, ...dataFileEnd(metadata)])
 }
 
 /** Removes FLOAT and DOUBLE bounds. The library leaves NaN out of them, so readers that sort NaN highest would skip rows with NaN. */
@@ -686,6 +687,12 @@ export function footerBytes(metadata: ThriftStruct): Uint8Array[] {
   const length = new Uint8Array(4)
   new DataView(length.buffer).setUint32(0, footer.length, true)
   return [footer, length, magic]
+}
+
+/** As `footerBytes`, preceded by the checksum that the footer of a data file has. */
+export function dataFileEnd(metadata: ThriftStruct): Uint8Array[] {
+  const parts = footerBytes(metadata)
+  return [footerChecksumOf(parts[0]!), ...parts]
 }
 
 /** The parts one after the other, in a buffer of exactly that size (which can be transferred). */

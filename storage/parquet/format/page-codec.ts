@@ -43,6 +43,7 @@ export interface Page {
 }
 
 const pageHeader = { type: 1, uncompressedBytes: 2, compressedBytes: 3, crc: 4, dataPageV2: 8 } as const
+export const pageChecksumField = pageHeader.crc
 const dataPageV2 = { definitionLevelBytes: 5, repetitionLevelBytes: 6, isCompressed: 7 } as const
 const dictionaryPage = 2
 /** Limit on a page's size: twice the largest request, and so more than any record. */

@@ -12,7 +12,7 @@ import type { Bounds } from './bounds.ts'
 import { Chunk, chunkStruct, encoding } from './column-chunk.ts'
 import type { ChunkSummary, Leaf, PageCodec, Statistics, WrittenChunk } from './column-chunk.ts'
 import { withFieldIds } from './field-ids.ts'
-import { concatenate, createdBy, footerBytes, keyValueList, magic } from './footer.ts'
+import { concatenate, createdBy, dataFileEnd, keyValueList, magic } from './footer.ts'
 import {
   annotations,
   binary,
@@ -155,7 +155,7 @@ export function writeTopicFile(
     // Column orders: the bounds follow the order of the type. Without this field, readers do not trust `min_value` and `max_value`.
     7: structList(elements.filter(isLeaf).map(() => ({ 1: nested({}) }))),
   })
-  parts.push(...footerBytes(metadata))
+  parts.push(...dataFileEnd(metadata))
   const small = at <= wholeBytesMax
   const pieces = joinParts(parts, small ? Infinity : pieceBytesMin)
   for (const part of parts) if (small || part.length < pieceBytesMin) release(part)

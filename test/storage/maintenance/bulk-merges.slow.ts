@@ -14,10 +14,10 @@ import { World, compacted } from './world.ts'
 
 const RECORD_BYTES = 100_000
 
-/** Flushes 20 MB at a time, and merges all. Returns the rate of the merge in virtual time, where computing takes none. */
-async function merged(world, partitions, flushes) {
+/** Flushes 20 MB at a time. */
+async function flushed(world, partitions, flushes, settings) {
   const topic = await world.topic('clicks', partitions)
-  await topic.configure({ flushBytes: 1 << 26, maxMessageBytes: 1 << 26, flushIntervalMs: 10_000 })
+  await topic.configure({ flushBytes: 1 << 26, maxMessageBytes: 1 << 26, flushIntervalMs: 10_000, ...settings })
   const value = randomBytes(RECORD_BYTES)
   const logs = topic.partitions.map(partition => world.broker.log(topic.id, partition))
   for (let flush = 0; flush < flushes; flush++) {
@@ -26,6 +26,12 @@ async function merged(world, partitions, flushes) {
     for (const log of logs) log.append(encodeBatch({ baseOffset: 0, records }), { origin: 'client' })
     await world.until(() => logs.every(log => log.flushedOffset === log.logEndOffset))
   }
+  return topic
+}
+
+/** Merges all flushes. Returns the rate of the merge in virtual time, where computing takes none. */
+async function merged(world, partitions, flushes) {
+  const topic = await flushed(world, partitions, flushes)
   const [plan, before, startMs] = [planOf(topic.files), await topic.query(partitions - 1), world.env.nowMs]
   const store = new SimulatedS3(world.objects, world.env.clock, new S3Model(), () => undefined)
   const step = { rewrites: [{ files: plan.files, rows: { kind: 'all' }, bulk: { outputs: outputsOf(topic.snapshot, plan) } }] }
@@ -36,7 +42,8 @@ async function merged(world, partitions, flushes) {
   return { topic, megabytesPerSecond }
 }
 
-const run = story => World.run(story, { lane: { lingerMs: 1, inflightMax: 2, segmentBytesMax: 1 << 25, bufferBytesMax: 1 << 26 } })
+const run = (story, options) =>
+  World.run(story, { lane: { lingerMs: 1, inflightMax: 2, segmentBytesMax: 1 << 25, bufferBytesMax: 1 << 26 }, ...options })
 
 for (const partitions of [4, 200]) {
   test(`the waits of S3 let a merge of ${partitions} partitions pass 100 MB/s`, t =>
@@ -46,6 +53,19 @@ for (const partitions of [4, 200]) {
       assert.ok(megabytesPerSecond >= 100)
     }))
 }
+
+test('the files after a damaged one still get their bulk merge', () =>
+  run(
+    async world => {
+      const topic = await flushed(world, 2, 6, { segment: { bytes: 2 ** 30, ms: 86_400_000 } })
+      const [{ path }] = topic.files
+      const key = `${topic.led.table.location}/${path}`
+      await world.objects.put(key, [Uint8Array.from(await world.objects.get(key)).fill(0, 1000, 1100)])
+      await world.until(() => topic.files.some(file => file.objectBytes > mergedBytesMax))
+      assert.deepEqual([topic.files.length, topic.snapshot.hasFile(path), world.broker.warnings.length], [2, true, 1])
+    },
+    { maintenance: { mergesFiles: true } },
+  ))
 
 for (const [job, partitions, start, rows] of [
   ['an erasure', 2, topic => new RowRemoval(topic.led, new Map([[0, [2, 3]]])).advance(), 799],

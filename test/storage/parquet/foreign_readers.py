@@ -27,7 +27,7 @@ def row(offset, micros, kind, key, value, headers):
 
 
 def read_pyarrow(path):
-    table = pq.read_table(path)
+    table = pq.read_table(path, page_checksum_verification=True)
     table = table.set_column(1, "timestamp", table.column("timestamp").cast(pa.int64()))
     return [row(r["offset"], r["timestamp"], r["timestampType"], r["key"], r["value"], r["headers"]) for r in table.to_pylist()]
 

@@ -7,7 +7,7 @@ import { GrowingColumns, encodeGrowing } from '../../../storage/flush/growing-co
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { rangeReaderOf } from '../../../storage/parquet/byte-source.ts'
 import { ParquetFormatError } from '../../../storage/parquet/errors.ts'
-import { concatenate, footerBytes, footerLength, footerOf, keyValueList, keyValueOf } from '../../../storage/parquet/format/footer.ts'
+import { concatenate, footerBytes, footerOf, keyValueList, keyValueOf } from '../../../storage/parquet/format/footer.ts'
 import { binary } from '../../../storage/parquet/format/footer-structs.ts'
 import { pagesOf } from '../../../storage/parquet/format/page-codec.ts'
 import { bytesField, patched, structList } from '../../../storage/parquet/format/thrift-compact.ts'
@@ -44,8 +44,9 @@ function countKept(t) {
   return () => [count, (count = 0)][0]
 }
 
+/** The result has no checksum of its footer, as the files of 0.9.0. */
 function withFooter(file, changes) {
-  return concatenate([file.subarray(0, -8 - footerLength(file)), ...footerBytes(patched(footerOf(file).metadata, changes))])
+  return concatenate([file.subarray(0, footerOf(file).rowGroups.at(-1).end), ...footerBytes(patched(footerOf(file).metadata, changes))])
 }
 
 /** As 0.8.0 wrote it, so that a merge has to decode it. */
@@ -289,7 +290,7 @@ test('damaged statistics and notes are not passed on: the row group is decoded',
   assert.equal(kept(), 1)
   const damagedFiles = range(5).map(at => {
     const numbers = notesIn(footerOf(file))[0].split(',')
-    const damaged = Buffer.from(file)
+    const damaged = Buffer.from(withFooter(file, {}))
     damaged[damaged.lastIndexOf(numbers.join()) + numbers.slice(0, at + 1).join().length - 1] ^= 1
     return damaged
   })

@@ -3,6 +3,8 @@
  * statements have needed. No byte is fetched twice.
  */
 import { closeSync, constants, ftruncateSync, openSync, readSync, writeSync } from 'node:fs'
+import { ParquetFormatError } from '../../../../storage/parquet/errors.ts'
+import { checkedFooter, footerChecksumBytes } from '../../../../storage/parquet/format/footer-checksum.ts'
 import { allEnded } from '../../../../storage/tasks/all-ended.ts'
 import { dataPath, tailsPath } from '../../calls.ts'
 import type { Ask, MountedTable, Range } from '../../calls.ts'
@@ -72,14 +74,15 @@ export class LocalFiles {
     await fetchFrom(0)
     for (let at = 0; at < files.length; at += FOOTERS_AT_ONCE) {
       const lengths = new Map(files.slice(at, at + FOOTERS_AT_ONCE).map(file => [file, this.#footerLength(tails.fd, file)]))
-      await this.#fetchTails([...lengths.keys()], file => lengths.get(file)! + END_BYTES)
+      await this.#fetchTails([...lengths.keys()], file => footerChecksumBytes + lengths.get(file)! + END_BYTES)
       await meanwhile(fetchFrom(at + FOOTERS_AT_ONCE), () => {
         for (const [file, length] of lengths) {
           const end = this.#table.files[file]!.bytes - END_BYTES
           try {
-            use(file, new Footer(this.#readTail(tails.fd, file, end - length, end), this.#table.files[file]!))
+            const bytes = this.#readTail(tails.fd, file, Math.max(0, end - length - footerChecksumBytes), end)
+            use(file, new Footer(checkedFooter(bytes, length).footer, this.#table.files[file]!))
           } catch (error) {
-            throw error instanceof RangeError ? this.#damaged(file, error.message) : error
+            throw error instanceof RangeError || error instanceof ParquetFormatError ? this.#damaged(file, error.message) : error
           }
         }
       })

@@ -1,0 +1,73 @@
+/** A damaged data file is named, and the other files of its table are still merged (ADR 217). */
+import assert from 'node:assert/strict'
+import { mock, test } from 'node:test'
+import { outputsOf } from '../../../storage/delta/bulk-plan.ts'
+import { planOf } from '../../../storage/delta/merge-plan.ts'
+import { noticesOf } from '../../../storage/maintenance/notices.ts'
+import { rewrite } from '../../../storage/maintenance/rewriter/rewriter.ts'
+import { World } from './world.ts'
+
+const run = story => World.run(story, { maintenance: { mergesFiles: true } })
+
+/** Thirteen flushes, of which the one in the middle has a flipped bit in its footer. */
+async function damagedTopic(world, partitions) {
+  const topic = await world.topic('orders', partitions)
+  for (let n = 0; n < 13; n++) await topic.flush(`k${n}`)
+  const [records, file] = [await topic.query(), topic.files[6]]
+  const key = `${topic.led.table.location}/${file.path}`
+  const intact = Uint8Array.from(await world.objects.get(key))
+  await world.objects.put(key, [intact.with(intact.length - 30, intact.at(-30) ^ 1)])
+  // The broker has recent files in memory.
+  mock.method(topic.led.committedFiles, 'read', () => null)
+  return { topic, records, file, key, restore: () => world.objects.put(key, [intact]) }
+}
+
+for (const partitions of [1, 3]) {
+  test(`${partitions} partitions: merges leave out a damaged file, which is named until it is restored`, () =>
+    run(async world => {
+      const failed = []
+      const { topic, records, file, key, restore } = await damagedTopic(world, partitions)
+      mock.method(topic.led.maintenance.deps.observer, 'failed', (_topic, job, error) => failed.push(`${job}: ${error.message}`))
+      await world.until(() => topic.files.length === 3)
+      assert.ok(topic.snapshot.hasFile(file.path))
+      await world.env.clock.sleep(3_600_000)
+      const [notice, ...others] = noticesOf(topic.led.table)
+      assert.ok(notice.text.startsWith(`the data file ${key} is damaged (`), notice.text)
+      assert.match(notice.text, /wrong checksum\)\. Restore it from a copy, or .* "bayou doctor --verify --repair"$/)
+      assert.deepEqual([failed, others, topic.led.maintenance.lagMs], [[`compaction: ${notice.text}`], [], 0])
+
+      const read = await world.broker.log(topic.id).read({ fromOffset: 6, maxBytes: 1000, atLeastOne: true, isolation: 'readCommitted' })
+      assert.ok(read.reason.startsWith(`the data file ${key} cannot be read (`), read.reason)
+
+      await restore()
+      await world.until(() => noticesOf(topic.led.table).length === 0)
+      for (let n = 13; n < 20; n++) await topic.flush(`k${n}`)
+      await world.until(() => !topic.snapshot.hasFile(file.path))
+      assert.ok((await topic.query()).startsWith(records))
+    }))
+}
+
+test('the status no longer names a damaged file that has left the table', () =>
+  run(async world => {
+    const { topic } = await damagedTopic(world, 1)
+    await world.until(() => noticesOf(topic.led.table).length === 1)
+    await topic.deleteRecords(0, 7)
+    await world.until(() => noticesOf(topic.led.table).length === 0)
+  }))
+
+test('a merge that fails for another reason calls no file damaged', () =>
+  run(async world => {
+    const { topic, restore } = await damagedTopic(world, 1)
+    await restore()
+    const merge = mock.method(world.parquet, 'mergeByOffset', () => Promise.reject(new RangeError('out of memory')))
+    await world.until(() => merge.mock.callCount() > 0 && world.broker.warnings.length > 0)
+    assert.deepEqual(noticesOf(topic.led.table), [])
+  }))
+
+test('a bulk merge names a damaged file too', () =>
+  run(async world => {
+    const { topic, key } = await damagedTopic(world, 3)
+    const plan = planOf(topic.files)
+    const step = { rewrites: [{ files: plan.files, rows: { kind: 'all' }, bulk: { outputs: outputsOf(topic.snapshot, plan) } }] }
+    await assert.rejects(rewrite(topic.led, step, topic.led.maintenance.deps), ({ message }) => message.includes(`${key} is damaged`))
+  }))
