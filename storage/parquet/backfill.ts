@@ -102,6 +102,7 @@ export async function backfill(
         const isTyped = values.take(record, columns.rows, record.schemaId)
         others.copy(columns.rows, row)
         copyRow(bare, row, offset, columns, isTyped || record.valueStart < 0 ? undefined : { timestampMs: -1, value: record.value })
+        writer.cutAtTemplateLimit()
         writer.cutIfFull()
       }
       return true

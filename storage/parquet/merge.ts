@@ -67,6 +67,7 @@ export async function mergeByOffset(
  */
 export function writeRow(view: RowView, row: number, writer: TopicFileWriter): void {
   copyRow(view, row, offsetAt(view, row)!, writer.columns)
+  writer.cutAtTemplateLimit()
   if (writer.isOverfull) writer.cutIfFull()
 }
 

@@ -59,6 +59,7 @@ export class ShortSlices {
       for (let row = start; row < end; row++) {
         const offset = offsetAt(view, row)!
         if (offset >= fromOffset && offset < endOffset) copyRow(view, row, offset, writer.columns)
+        writer.cutAtTemplateLimit()
         writer.cutIfFull()
       }
       rows += end - start
