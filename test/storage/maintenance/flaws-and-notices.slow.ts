@@ -214,7 +214,10 @@ test('the status names the version at which Trino cannot read the change data fe
     assert.equal(noticesIn(topic), '', 'a cut has change data')
     await topic.deleteRecords(0, 2)
     await world.until(() => noticesIn(topic) !== '')
-    assert.match(noticesIn(topic), new RegExp(`^info: some commits up to version ${topic.snapshot.version} .* Trino fails`))
+    assert.match(
+      noticesIn(topic),
+      new RegExp(`^info: some commits up to version ${topic.snapshot.version} .* Trino's table_changes function fail`),
+    )
   }))
 
 const withMap = { values: { format: 'json', columnsMax: 200, jsonHints: [{ path: 'm', type: 'map' }] } }
