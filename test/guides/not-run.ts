@@ -27,6 +27,7 @@ export const notRun: readonly Entry[] = [
   { page: 'docs/KAFKAJS.md', with: 'leavingSilentBrokers', runBy: 'test/front/standbys.slow.ts' },
   { page: 'docs/MINIO.md', with: 'docker compose', runBy: 'test/package/compose.slow.ts', reason: 'needs a container engine' },
   { page: 'docs/MINIO.md', with: ' company', runBy: 'test/stores/administered.slow.ts' },
+  { page: 'docs/MINIO.md', language: 'nginx', runBy: 'test/minio-hosts/servers.ts' },
   { page: 'docs/MINIO.md', with: 'kind load', reason: 'needs a container engine' },
   { page: 'docs/MINIO.md', with: 'helm install', runBy: 'test/helm/first-install.slow.ts' },
   { page: 'docs/MINIO.md', with: 'helm upgrade', runBy: 'test/helm/first-install.slow.ts' },
