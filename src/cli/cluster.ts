@@ -23,7 +23,7 @@ export function cluster(command: Command, cli: Cli): void {
       .command('settings')
       .description("show a running broker's settings, with secrets hidden")
       .option('--id <id>', 'broker id (default: the broker that receives the request)', wholeNumber)
-      .option('-a, --all', 'include settings that have their default value'),
+      .option('-a, --all', 'include settings that are not explicitly set'),
     cli,
     settings,
   )

@@ -48,8 +48,11 @@ export function derive(command: Command, cli: Cli): void {
           ['list', 'stop'],
         ),
       )
-      .option('--skip-filtered', 'do not write a tombstone for a source record that the query filters out')
-      .option('--no-skip-filtered', 'write a tombstone for a filtered-out record, which deletes its key from a compacted topic')
+      .option('--skip-filtered', 'do not write a tombstone for a source record that produces no row')
+      .option(
+        '--no-skip-filtered',
+        'write a tombstone for a source record that produces no row, which deletes its key from a compacted topic',
+      )
       .option('--dry-run', 'validate the query and show its columns and first rows without changing anything')
 
   onBroker(verb('list', 'list the derived topics with their state and lag'), cli, list)

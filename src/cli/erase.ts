@@ -29,9 +29,9 @@ const POLL_MS = 1000
 const OUTAGE_MS = 120_000
 
 const stepTexts: Record<Erasure['step'], string> = {
-  rows: 'rewriting the table files',
-  history: 'records are no longer served; deleting earlier table versions',
-  lanes: 'records are no longer served; clearing the write-ahead logs',
+  rows: 'rewriting the files of the table',
+  history: 'no longer served; deleting earlier versions of the table',
+  lanes: 'no longer served; clearing the write-ahead logs',
   done: 'done',
 }
 
@@ -115,9 +115,9 @@ function printSideEffects(terminal: Terminal, { sideEffects = [] }: Partial<Pick
 
 function printMirrors(terminal: Terminal, { mirrors = [] }: Partial<Pick<Erasure, 'mirrors'>>): void {
   if (mirrors.length > 0)
-    terminal.line(`Mirrors that have applied the erasure: ${mirrors.filter(({ isErased }) => isErased).length} of ${mirrors.length}`)
+    terminal.line(`Mirrors that have repeated it: ${mirrors.filter(({ isErased }) => isErased).length} of ${mirrors.length}`)
   for (const { clusterId, link, isErased } of mirrors)
-    terminal.line(`- the link ${link} of the cluster ${clusterId}: ${isErased ? 'erased' : 'not yet erased'}`)
+    terminal.line(`- the link ${link} of the cluster ${clusterId}: ${isErased ? 'has its receipt' : 'not yet'}`)
 }
 
 function printDerived(terminal: Terminal, { derived = [] }: Partial<Pick<Erasure, 'derived'>>): void {
@@ -132,8 +132,8 @@ function printNotReached(terminal: Terminal, { notReached = [] }: Partial<Pick<E
 
 function lastByteText({ lastByte }: Partial<Pick<Erasure, 'lastByte'>>): string {
   const { state = 'unknown', at = null } = lastByte ?? {}
-  if (at !== null) return state === 'gone' ? timeText(at)! : `not before ${timeText(at)}, when deleted objects expire from the bucket`
-  return state === 'kept' ? 'never: the bucket keeps object versions indefinitely' : 'unknown: the bucket may keep deleted objects'
+  if (at !== null) return state === 'gone' ? timeText(at)! : `not before ${timeText(at)}, when the bucket lets deleted objects expire`
+  return state === 'kept' ? 'never: the bucket keeps versions for good' : 'not known: the bucket may keep deleted objects'
 }
 
 async function listErasures({ api, terminal, show }: Session, topic: string): Promise<void> {
@@ -186,9 +186,9 @@ async function receiptOf({ api, terminal }: Session, topic: string, known: Erasu
 function selectionOf({ condition, queryWarnings }: Erasure): string {
   if (condition === 'where') return `a condition, with ${counted(queryWarnings, 'warning')}`
   if (condition === 'source') return 'an erasure in a topic that it was derived from'
-  return condition === 'key' ? 'key' : 'erasures made after the backup that it was restored from'
+  return condition === 'key' ? 'key' : 'the erasures that its backup lacked'
 }
 
 function progressOf({ step, waitsFor }: Erasure): string {
-  return waitsFor === null ? stepTexts[step] : `${stepTexts[step]} (blocked: ${waitsFor})`
+  return waitsFor === null ? stepTexts[step] : `${stepTexts[step]} (held up: ${waitsFor})`
 }

@@ -90,7 +90,7 @@ async function describe({ api, terminal, show }: Session, _: object, group: stri
       Members: members.length,
       Lag: lag,
       Behind: secondsText(lagSeconds),
-      ...(causes === undefined && { Cause: 'unknown: diagnosing lag requires the HTTP port (--url) and a response from every broker' }),
+      ...(causes === undefined && { Cause: 'unknown: it needs the HTTP port (--url), and an answer from each broker' }),
     })
     const skips = (detail.uncommitted ?? []).map(one => partialCommits(one.topic, one.partitions))
     for (const { message, advice } of [...(causes ?? []), ...skips]) for (const text of ['', message, advice]) terminal.line(text)

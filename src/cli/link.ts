@@ -167,15 +167,13 @@ async function check(session: Session, settings: Settings): Promise<number> {
       Groups: groups,
       Schemas:
         schemaRegistry === null
-          ? 'not copied; pass --schema-registry to copy them'
+          ? 'not copied; --schema-registry names the registry'
           : `${subjects === null ? 'unknown' : counted(subjects, 'subject')} at ${schemaRegistry}`,
-      Size: bytes === null ? 'unknown; requires DESCRIBE permission on the source cluster' : bytesText(bytes),
+      Size: bytes === null ? "unknown without DESCRIBE on the source's cluster" : bytesText(bytes),
       Copy: copySeconds === null ? null : `about ${secondsText(copySeconds)}, if a broker copies 50 MB/s`,
       Storage:
-        store === undefined
-          ? null
-          : `about $${store.monthlyDollars.toFixed(2)} a month on ${store.store}, plus request charges (see bayou cost)`,
-      'Not copied': 'users, quotas, transactional ids, share group delivery counts, ACLs (use bayou link copy-acls)',
+        store === undefined ? null : `about $${store.monthlyDollars.toFixed(2)} a month on ${store.store}, and the requests of bayou cost`,
+      'Not copied': 'users, quotas, transactional ids, delivery counts of share groups; ACLs only by bayou link copy-acls',
     })
     terminal.section(
       ['TOPIC', 'PARTITIONS', 'OFFSETS', 'SIZE'],
@@ -313,7 +311,7 @@ function print({ terminal, show }: Session, found: LinkStatus): void {
       Topics: found.topics,
       Groups: found.groups || null,
       Schemas: schemasText(found),
-      Producers: found.forward ? 'forwarded to the source' : 'refused',
+      Producers: found.forward ? 'passed on to the source' : 'refused',
       Limit: found.maxBytesPerSecond === null ? null : `${bytesText(found.maxBytesPerSecond)}/s`,
     })
     terminal.section(

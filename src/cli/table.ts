@@ -14,9 +14,9 @@ import { bytesText, counted, secondsText, timeText } from './terminal/units.ts'
 
 const pauseLimits: Readonly<Record<NonNullable<Table['streamPause']>['limit'], string>> = {
   maximum: '',
-  setting: ', limited by the broker, topic or table settings',
+  setting: ', as the settings of the broker, the topic or the table allow',
   retention: ', until records expire',
-  budget: ' at the current traffic; to allow longer pauses, set table.deleted.file.retention.ms and table.log.retention.ms',
+  budget: ' at this traffic; for more, set table.deleted.file.retention.ms and table.log.retention.ms',
   deletion: ', because rows were deleted at that age',
 }
 

@@ -32,7 +32,7 @@ export const clusterSettings = {
   'auto.leader.rebalance.enable': kafka(
     flag(
       true,
-      'Whether this broker moves topic leadership to brokers with less traffic or fewer partitions. With cost.budget.dollars or lane.interval.ms, a lightly loaded cluster may instead move its topics to one broker.',
+      'Whether this broker moves topic leadership to brokers with less traffic or fewer partitions. With cost.budget.dollars or lane.interval.ms, a lightly loaded cluster may instead move its topics to one broker, unless the profile is balanced.',
     ),
   ),
   'leader.imbalance.check.interval.seconds': kafka(

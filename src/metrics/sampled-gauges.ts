@@ -94,7 +94,7 @@ export const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, 
     'bayou_cluster_transfers_held',
     'Leadership transfers for which this broker still retains write-ahead log segments that the new leader needs',
   ],
-  frontClients: ['bayou_front_connections', 'Client connections whose requests this broker forwards to partition leaders (one.address)'],
+  frontClients: ['bayou_front_connections', 'Client connections whose requests this broker forwards to partition leaders'],
   frontMemoryBytes: [
     'bayou_front_memory_bytes',
     'Memory used by forwarded requests that are waiting for their leaders, and by data held for forwarded fetches',

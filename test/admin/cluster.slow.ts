@@ -57,7 +57,7 @@ test('bayou cost has the bill of all brokers, and bayou table the pause of a str
   await eventually('the record is in the table', async () => (await api.call('GET /topics/:topic/table', { topic: 'billed' })).rows === 1)
   assert.match(
     await run('table billed'),
-    /readStream.*skipChangeCommits.*billed"\)\nStream may pause +for 60 min, limited by the broker, topic or table settings/,
+    /readStream.*skipChangeCommits.*billed"\)\nStream may pause +for 60 min, as the settings of the broker, the topic or the table allow/,
   )
   assert.match(await run('cost'), /^From .* of requests by 2 brokers\.[^]*^Broker \d, the most expensive, has the profile/m)
   const stored = async (flags: string): Promise<number> => JSON.parse(await run(`cost --json${flags}`)).storedBytes
@@ -86,6 +86,7 @@ test('the overview has the counters of every broker and a bill, and settings hav
   assert.equal((await api.call('GET /session', {})).listeners[0]?.address, other.address)
   const { settings } = await api.call('GET /settings', { broker: coordinator.nodeId })
   assert.equal(settings.find(({ name }) => name === 'node.id')?.value, String(coordinator.nodeId))
+  assert.equal(settings.find(({ name }) => name === 'node.id')?.section, 'The process')
   assert.ok(!JSON.stringify(settings).includes('admin-secret'))
   await refused(api.call('GET /settings', { broker: 9 }), 404, 'BROKER_ID_NOT_REGISTERED')
 })

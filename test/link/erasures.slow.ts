@@ -33,7 +33,7 @@ test('a mirror repeats an erasure of its source, which lists it', async t => {
   assert.match(await target.ok(`erase people --receipt ${id}`), /Records:? +2\n.*by Link:standby/s)
 
   // standby.slow.ts has the later steps, which take minutes.
-  assert.match(await source.ok(`erase people --receipt ${id}`), /Mirrors that have applied the erasure: 0 of 1/)
+  assert.match(await source.ok(`erase people --receipt ${id}`), /Mirrors that have repeated it: 0 of 1/)
 
   const topicId = sources.brokers[0].services.topics.byName('people').id
   const asked = async (link, ageMs) => {

@@ -312,7 +312,7 @@ describe(`a link to Kafka ${kafkaVersion}`, { concurrency: true }, () => {
     await allow(may.DESCRIBE, /lacks DESCRIBE_CONFIGS on the topic secret/)
     const checked = await target.run(`link check --bootstrap 127.0.0.1:${ports.sasl} --command-config sasl.properties --topics .*,absent`)
     assert.equal(checked.code, 1)
-    assert.match(checked.out, /unknown; requires DESCRIBE.*lacks DESCRIBE_CONFIGS.*lacks WRITE.*lacks READ/s)
+    assert.match(checked.out, /unknown without DESCRIBE.*lacks DESCRIBE_CONFIGS.*lacks WRITE.*lacks READ/s)
     assert.match(checked.out, /lacks DESCRIBE on some groups or all.*no topic absent, or the user/s)
     await allow(may.DESCRIBE_CONFIGS, /lacks READ on the topic secret/)
     await allow(may.READ, null)

@@ -23,6 +23,13 @@ import { usageReport } from './usage.ts'
 
 const LAG_WAIT_MS = 2000
 
+/** Clients may filter settings by `section`, so it keeps these values although the titles in the help and the manual differ. */
+const sectionKeys: Readonly<Record<string, string>> = {
+  General: 'The process',
+  'Multiple brokers': 'Several brokers',
+  'Write-ahead log (lane settings)': 'Lanes (the write-ahead log)',
+}
+
 const reports = {
   status: statusReport,
   usage: usageReport,
@@ -41,7 +48,7 @@ const reports = {
           default: setting.format(setting.default),
           isDefault: (configOrigins[name] ?? 'default') === 'default',
           isSecret,
-          section: title,
+          section: sectionKeys[title] ?? title,
           doc: setting.doc,
         }
       }),
