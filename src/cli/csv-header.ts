@@ -70,8 +70,16 @@ function cellOfItsKind(cells: readonly string[], below: readonly Row[]): string 
   return cells.find((cell, at) => {
     const [kind, others] = [kindOf(cell), filledIn(below, at)]
     if (areFiguresNames && isValue(cell)) return false
+    if (isNumbered(cell, cells)) return others.includes(cell)
     return below.length === 0 ? isValue(cell) || !kind.startsWith('like') : others.some(other => kindOf(other) === kind)
   })
+}
+
+/** Whether a cell is one of a series of names such as `q1,q2,q3`, which counts from 0 or 1. */
+function isNumbered(cell: string, cells: readonly string[]): boolean {
+  const stem = /^(\p{L}\D*)\d+$/u.exec(cell)?.[1]
+  const numbers = cells.filter(other => other.replace(/\d+$/, '') === stem).map(other => Number(other.slice(stem!.length)))
+  return numbers.length > 1 && numbers[0]! <= 1 && numbers.every((number, at) => number === numbers[0]! + at)
 }
 
 /**

@@ -48,6 +48,10 @@ export interface NamedValue {
   readonly path: readonly string[]
   /** Whether it is tested for NULL at this place, or has a fallback in `coalesce`. */
   readonly handlesNull: boolean
+  /** The constant of an `IS [NOT] DISTINCT FROM`, `IS TRUE` or `IS FALSE`. That test does not handle a NULL which stands for this value. */
+  readonly distinctFrom?: string
+  /** Whether the statement makes columns of the members of structs, so that the first name may be that of a member. */
+  readonly mayBeMember: boolean
 }
 
 export interface MountedFile {

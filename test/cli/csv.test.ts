@@ -183,10 +183,18 @@ test('a name that is a value of the kind of its column causes a warning', async 
     ['ann,open', 'bob,closed', 'cy,open'],
     ['ann,NULL,3', 'bob,5,4'],
     ['ann,true'],
+    ['v3,v4', 'v5,v9'],
+    ['v1,v2', 'v1,v3'],
   ]
   for (const lines of rows)
     assert.match((await read(lines.join('\n'))).join(), /line 1 is used as the header, but looks like data/, lines[0])
-  for (const file of ['col1,col2\nval1,val2\n', 'id,mail,is true\nORD-1,a@example.com,true\n', 'name,@type\nann,x\n'])
+  for (const file of [
+    'col1,col2\nval1,val2\n',
+    'q1,q2\nq3,q4\n',
+    'id,team1,team2\n7,team8,team3\n',
+    'id,mail,is true\nORD-1,a@example.com,true\n',
+    'name,@type\nann,x\n',
+  ])
     assert.equal((await read(file)).length, 1, `no warning for ${file}`)
 })
 

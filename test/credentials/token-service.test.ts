@@ -66,13 +66,13 @@ test('the trial needs no read and no write, and the doctor tells of those that f
 })
 
 test('only Ceph gets a policy without the statements for MinIO', async () => {
-  for (const requestId of ['tx00000feb1a72807e7e298-006b390083-100f-default', '18A3C1F09B2D77E4']) {
+  for (const requestId of ['tx00000feb1a72807e7e298-006b390083-100f-default', 'tx7c1e4a9b03d24f6a8b51c-006b390083', '18A3C1F09B2D77E4']) {
     const { service, forms } = await serviceWith(response => {
       if (!forms.at(-1)!.get('Policy')!.includes('admin:*')) response.end(sessionWith('secret'))
       else response.writeHead(400, { 'x-amz-request-id': requestId }).end('<Error><Code>MalformedPolicyDocument</Code></Error>')
     })
     const isIssued = await service.issue('topics/a', 'a').then(Boolean, () => false)
-    assert.equal(isIssued, requestId.startsWith('tx'))
+    assert.equal(isIssued, requestId.endsWith('default'))
     assert.equal(forms.at(-1)!.get('Policy')!.includes('s3:versionid'), !isIssued)
   }
 })

@@ -138,6 +138,11 @@ test('register takes what show --json has printed, and a file in Latin-1', async
   const saved = await output(env, 'schemas show strict --json')
   assert.equal(await register('again - --type json', saved), ids[0])
   await fails(bayou(env, 'schemas register other - --type avro', { input: saved }), 2, /type JSON, but --type is AVRO/)
+  const unfolded = (text: string) => JSON.stringify({ ...JSON.parse(text), schema: JSON.parse(JSON.parse(text).schema) })
+  for (const id of ids.slice(0, 2))
+    assert.equal(await register(`unfolded${id} -`, unfolded(await output(env, `schemas show --id ${id} --json`))), id)
+  await register('digits -', '{"schemaType":"JSON","schema":{"maximum":9223372036854775807}}')
+  assert.match(await output(env, 'schemas show digits'), /"maximum": ?9223372036854775807/)
   await register('keyword - --type json', '{"schema":"mine","type":"string"}')
   assert.equal(JSON.parse(await output(env, 'schemas show keyword')).type, 'string')
 

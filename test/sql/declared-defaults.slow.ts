@@ -52,6 +52,15 @@ test('declared defaults of Protobuf', async t => {
       ['SELECT coalesce(max(note), 0::VARCHAR) FROM (FROM t_auto)', "coalesce(note, 'it''s')"],
       ['SELECT 1 FROM t_auto WHERE is_deleted IS NULL OR NOT is_deleted', ''],
       ['SELECT ifnull(note, 0::VARCHAR), coalesce(seats - 1, 0) FROM t_auto WHERE is_deleted IS NOT TRUE', ''],
+      ["SELECT 1 FROM (SELECT unnest(stops, recursive := true) FROM t_auto) WHERE state = 'PLANNED'", "coalesce(state, 'PLANNED')"],
+      ["SELECT 1 FROM (SELECT first.* FROM t_auto) WHERE state = 'PLANNED'", "coalesce(state, 'PLANNED')"],
+      ["SELECT 1 FROM (SELECT s.* FROM t_auto, unnest(stops) u(s)) WHERE state = 'PLANNED'", "coalesce(state, 'PLANNED')"],
+      ["SELECT 1 FROM (SELECT unnest(first) FROM t_auto) WHERE coalesce(state, 'PLANNED') = 'PLANNED'", ''],
+      ['SELECT 1 FROM t_auto WHERE is_deleted IS FALSE', 'coalesce(is_deleted, false)'],
+      ['SELECT 1 FROM t_auto WHERE (NOT is_deleted) IS TRUE', 'coalesce(is_deleted, false)'],
+      ["SELECT 1 FROM t_auto WHERE first.state IS DISTINCT FROM 'PLANNED'", "coalesce(first.state, 'PLANNED')"],
+      ["SELECT 1 FROM t_auto WHERE first.state IS DISTINCT FROM 'SKIPPED' AND is_deleted IS TRUE", ''],
+      ['SELECT t.*, number AS state FROM t_auto t ORDER BY state', ''],
       ['SELECT *, number AS state FROM t_auto ORDER BY state', ''],
       ['SELECT number, first.seats, s.seats FROM t_auto, unnest(stops) u(s)', ''],
     ])
@@ -62,6 +71,7 @@ test('declared defaults of Protobuf', async t => {
     for (const [at, [sql, cure]] of [
       ['SELECT number FROM t_bytes WHERE NOT is_deleted', 'coalesce(is_deleted, false)'],
       ['SELECT s.state FROM t_auto, unnest(stops) u(s)', "coalesce(s.state, 'PLANNED')"],
+      ["SELECT state FROM (SELECT first.* FROM t_auto) WHERE state = 'PLANNED'", "coalesce(state, 'PLANNED')"],
       ['SELECT * FROM t_auto WHERE NOT coalesce(is_deleted, false)', ''],
     ].entries())
       assert.equal(curesIn((await api.call('POST /derived-topics', { name: `rows_${at}`, sql })).warnings), cure, sql)

@@ -158,6 +158,8 @@ describe('fields of messages', { concurrency: 2 }, () => {
       "SELECT t.key AS value FROM (SELECT key FROM namesakes) t WHERE (value ->> 'a') = '1'": [asJson],
       "SELECT value::VARCHAR FROM (SELECT {'v': value} AS value FROM namesakes)": [asText],
       "SELECT value ->> '$.1.a' FROM (SELECT map([1], [value]) AS value FROM namesakes)": [asJson],
+      [`SELECT t.key "value" FROM (SELECT key FROM namesakes) t WHERE (value ->> 'a') = '1'`]: [asJson],
+      [`SELECT t.key::VARCHAR, e.value ->> 'b', 'as value' FROM namesakes t, ${each}`]: [],
       'SELECT json_array(value) FROM namesakes': [asJson],
       'SELECT e.key FROM namesakes t, json_each(t.value) AS e': [asJson],
       'SELECT json_group_array(value) FROM namesakes': [asJson],

@@ -119,7 +119,8 @@ export async function bytesAsText(connection: DuckDBConnection, sql: string): Pr
   const bytes = operands.filter(({ return_type: type }) => nodesOf(type).some(({ id }) => id === 'BLOB'))
   const names = bytes.map(({ alias = '' }) => folded(alias))
   // The plan has the name that a column had before an alias.
-  return names.every(name => BYTES.includes(name) && !/\bAS\s+"?(key|value)\b/i.test(sql)) ? names : BYTES
+  const isAliased = nodesOf(await treeOf(connection, sql)).some(({ alias = '' }) => BYTES.includes(folded(alias)))
+  return names.every(name => BYTES.includes(name) && !isAliased) ? names : BYTES
 }
 
 function columnNamesOf(statement: Node): Pick<Inspection, 'columnNames' | 'unsureNames'> {

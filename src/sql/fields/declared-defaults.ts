@@ -29,11 +29,11 @@ export function defaultWarnings(
   const declaring = messages.filter(({ format, defaults }) => format === 'protobuf' && defaults !== undefined)
   const byName = Map.groupBy(declaring.length === 0 ? [] : new Set(leavesOf(named)), ({ names }) => folded(names.at(-1)!))
   const [handled, cures] = [new Set<Column>(), new Map<Column, string>()]
-  for (const { path, handlesNull } of values) {
-    for (const column of meantBy(path, byName.get(folded(path.at(-1)!)) ?? [])) {
+  for (const { path, handlesNull, distinctFrom, mayBeMember } of values) {
+    for (const column of meantBy(path, mayBeMember, byName.get(folded(path.at(-1)!)) ?? [])) {
       const fallback = declaring.map(layout => defaultOf(column, layout)).findLast(text => text !== undefined)
       const written = path.map(name => (name === '' ? '(…)' : /^[a-z_]\w*$/i.test(name) ? name : identifier(name))).join('.')
-      if (handlesNull) handled.add(column)
+      if (handlesNull && !isSame(fallback, distinctFrom)) handled.add(column)
       else if (fallback !== undefined) cures.set(column, `coalesce(${written}, ${fallback})`)
     }
   }
@@ -46,14 +46,19 @@ export function defaultWarnings(
 }
 
 /** A path may begin with the alias of a table, a list element or a subquery, so it means the columns that have the most of its last names. */
-function meantBy(path: readonly string[], columns: readonly Column[]): Column[] {
+function meantBy(path: readonly string[], mayBeMember: boolean, columns: readonly Column[]): Column[] {
   const scoreOf = ({ names }: Column): number => {
     let same = 0
     while (same < Math.min(path.length, names.length) && folded(path.at(-1 - same)!) === folded(names.at(-1 - same)!)) same++
-    return same === names.length ? same + 0.5 : same < path.length ? same : 0
+    return same === names.length || (mayBeMember && same === path.length) ? same + 0.5 : same < path.length ? same : 0
   }
   const best = Math.max(1, ...columns.map(scoreOf))
   return columns.filter(column => scoreOf(column) === best)
+}
+
+/** Whether a default in SQL is the constant with this text. */
+function isSame(fallback: string | undefined, constant: string | undefined): boolean {
+  return constant !== undefined && ([constant, literal(constant)].includes(fallback!) || parseFloat(constant) === Number(fallback))
 }
 
 /** Returns the default of a column's field in SQL. */

@@ -20,9 +20,12 @@ export function versionIdOf(response: HttpResponse): string | null {
   return id === 'null' ? null : id
 }
 
-/** Ceph's gateway need not name itself, but its request ids have a form of their own. Those of Scaleway begin with `txg`. */
+/**
+ * Ceph's gateway need not name itself, but its request ids have a number of 64 bits in 21 hexadecimal digits. OpenStack Swift fills all 21
+ * at random, and the ids of Scaleway begin with `txg`.
+ */
 export function isCephRequestId(id: string | undefined): boolean {
-  return /^tx[0-9a-f]{21}-/.test(id ?? '')
+  return /^tx0{5}[0-9a-f]{16}-/.test(id ?? '')
 }
 
 /** A proxy such as nginx replaces the header `Server`. MinIO's host id is a SHA-256 in hex, whereas that of AWS is in base64. */

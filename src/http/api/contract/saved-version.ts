@@ -1,5 +1,7 @@
 /** A schema in the wrapping of the registry's REST API, which is also what `bayou schemas show --json` prints. */
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
+import { parseJson, printJson } from '../../../../storage/schemas/formats/json-text.ts'
+import type { JsonObject } from '../../../../storage/schemas/formats/json-text.ts'
 
 /** The registry checks these members. The console cannot, because it has no zod. */
 interface SavedVersion {
@@ -16,6 +18,8 @@ const places = new Set(['subject', 'version', 'id', 'guid', 'maxId', 'ts', 'dele
 export function savedVersionIn(text: string): SavedVersion | null {
   const members = Object.entries(jsonOrUndefined(text) ?? {}).filter(([name]) => !places.has(name))
   const saved = Object.fromEntries(members) as Partial<SavedVersion>
-  if (typeof saved.schema !== 'string' || !members.every(([name]) => contents.has(name))) return null
-  return { ...saved, schema: saved.schema, references: Array.isArray(saved.references) ? saved.references.filter(Boolean) : [] }
+  if ((saved.schema ?? null) === null || !members.every(([name]) => contents.has(name))) return null
+  // A tool such as jq may have unfolded the text of the schema. Its numbers must keep their digits.
+  const schema = typeof saved.schema === 'string' ? saved.schema : printJson((parseJson(text, true) as JsonObject)['schema']!)
+  return { ...saved, schema, references: Array.isArray(saved.references) ? saved.references.filter(Boolean) : [] }
 }

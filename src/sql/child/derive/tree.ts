@@ -86,6 +86,21 @@ export function tablesIn(from: Node): Node[] {
   return from.type === 'JOIN' ? [...tablesIn(from.left!), ...tablesIn(from.right!)] : [from]
 }
 
+/** Returns the joins of a FROM, without their tables. */
+export function joinsIn({ left, right, ...join }: Node): Node[] {
+  return join.type === 'JOIN' ? [join, ...joinsIn(left!), ...joinsIn(right!)] : []
+}
+
+/** Returns the items that name the columns of a query, up to its first star. */
+export function leadingItemsOf({ select_list: items, children = [] }: Node): Node[] {
+  const star = items?.findIndex(item => item.class === 'STAR')
+  return items?.slice(0, star === -1 ? undefined : star) ?? children.slice(0, 1).flatMap(leadingItemsOf)
+}
+
+export function literalOf(node: Node | undefined): { readonly kind: string; readonly text?: string } | undefined {
+  return node?.['literal'] as ReturnType<typeof literalOf>
+}
+
 export function aliasOf(table: Node): string {
   return table.alias ?? table.qualified_name?.path?.at(-1) ?? table.function?.function_name ?? 'unnamed_subquery'
 }
