@@ -196,10 +196,15 @@ test('documents of messages with a schema', async t => {
   await t.test('a small message whose absent fields would fill the memory fails alone', async () => {
     const kinds = Array.from({ length: 100 }, (_, at) => `int32 ${'kind'.repeat(50)}${at} = ${at + 2};`)
     const proto = writerOf(`syntax = "proto3"; message Wide { repeated Wide kids = 1; oneof kind { ${kinds.join(' ')} } }`)
-    const values = [1, 1000, 2].map(kids => proto('0a00'.repeat(kids)))
+    const values = [1, 2000, 2].map(kids => proto('0a00'.repeat(kids)))
     const { rows, failed } = await resultOf('SELECT kids FROM t', values)
     assert.deepEqual([rows.map(row => JSON.parse(row).kids.length), failed], [[1, 2], ['1 unreadable']])
-    assert.deepEqual((await resultOf('SELECT len(kids) AS n FROM t', values)).rows, ['{"n":1}', '{"n":1000}', '{"n":2}'])
+    assert.deepEqual((await resultOf('SELECT len(kids) AS n FROM t', values)).rows, ['{"n":1}', '{"n":2000}', '{"n":2}'])
+    const { run } = await compiled(job, "SELECT kids ->> '$[#-1].kids' AS last FROM t", { t: values.slice(0, 1) })
+    // The first has 20 MB as JSON.
+    const { values: lasts, failures } = await run([proto('0a00'.repeat(950)), values[1]])
+    assert.deepEqual([lasts, failures.length], [['{"last":"[]"}'], 1])
+    assert.match(failures[0].detail, /^Its JSON, .* is too large\. .*sql\.memory\.bytes/)
   })
 
   const nested = writerOf('syntax = "proto3"; message M { int32 id = 1; M child = 2; Ping ping = 3; } message Ping {}')(

@@ -92,13 +92,19 @@ test('recursive parts in a broker', async t => {
     }
   })
 
-  await t.test('a query that needs the bytes of a part is warned if it also parses or prints one', async () => {
+  await t.test('a query that takes the bytes of a part can also select and parse it', async () => {
+    const [row] = await derived('both_forms', "SELECT to_base64(expr.l) AS raw, expr.l ->> 'op' AS op, expr.l FROM trees")
+    const { rows } = await api.call('POST /sql', { sql: "SELECT l ->> '$.r.op' FROM both_forms WHERE raw IS NOT NULL" })
+    assert.deepEqual([row.raw.slice(0, 4), row.op, rows], ['CgEr', '+', [['+']]])
+  })
+
+  await t.test('a query is warned only if one name needs both the bytes and the JSON of a part', async () => {
     const warns = async (item: string) => {
       const { warnings } = await api.call('POST /derived-topic-trials', { sql: `SELECT to_base64(expr.l) AS l, ${item} AS x FROM trees` })
-      return /needs the bytes of a recursive part/.test(warnings.join())
+      return /uses a recursive part as both bytes and JSON/.test(warnings.join())
     }
-    for (const item of ["expr.r ->> 'op'", 'to_json(expr.r)']) assert.equal(await warns(item), true, item)
-    for (const item of ['decode(key)', "note ->> 'a'", 'md5(expr.r)']) assert.equal(await warns(item), false, item)
+    assert.equal(await warns('list_transform([expr.r], lambda r: hex(r) || r::VARCHAR)'), true)
+    for (const item of ["expr.r ->> 'op'", 'to_json(expr.l)', 'md5(expr.r)']) assert.equal(await warns(item), false, item)
   })
 
   await t.test('a star keeps a part whose schema only older records have', async () => {

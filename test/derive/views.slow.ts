@@ -72,14 +72,19 @@ test('names and masks in queries', async t => {
       'WITH a AS (FROM t), m AS (SELECT id, NULL AS key FROM a) SELECT id FROM m',
       "SELECT id FROM (SELECT id, email || 'key' AS key FROM t)",
       'SELECT * FROM (SELECT user.*, NULL AS key FROM t)',
+      ...["'x'", 'sha256(email)', 'left(decode(key), 2)'].map(mask => `SELECT n FROM (SELECT id + 1 AS n, ${mask} AS key FROM t)`),
+      'WITH m(n, key) AS (SELECT id + 1, md5(email) FROM t) SELECT n FROM m',
     ])
       await assert.rejects(query(sql), { message: /readers would get the (key|headers) of the source/, hint: /outermost SELECT/ }, sql)
     for (const select of ['*', 'id, key', '* EXCLUDE (key), NULL AS key'])
       assert.equal((await rowOf(`WITH m AS (SELECT id, NULL AS key FROM t) SELECT ${select} FROM m`)).key, null)
   })
 
-  await t.test('an inner column of that name which the query reads gets a warning at most', async () => {
+  await t.test('an inner column of that name which the query reads, or computes beside others, gets a warning at most', async () => {
     const lost = {
+      "WITH p AS (SELECT split_part(email, '@', 1) AS key, split_part(email, '@', 2) AS host FROM t) SELECT host FROM p": ['key'],
+      "WITH p(key, host) AS (SELECT split_part(email, '@', 1), split_part(email, '@', 2) FROM t) SELECT host FROM p": ['key'],
+      "WITH p AS (SELECT id, upper(line) AS headers FROM t, unnest(string_split(email, '@')) u(line)) SELECT id FROM p": ['headers'],
       'SELECT key AS pseudonym FROM (SELECT md5(key) AS key FROM t)': ['key'],
       'SELECT * EXCLUDE (key) FROM (SELECT id, key FROM t)': ['key'],
       'SELECT id FROM (SELECT id, 0 AS timestamp FROM t)': ['timestamp'],

@@ -115,8 +115,6 @@ export interface Leaf {
   /** For each source, the path of the field that the value is copied from; null if it is computed. */
   readonly copied: readonly (readonly string[] | null)[]
   readonly hint: string | null
-  /** Set if its type is JSON: whether it is the element of a list. */
-  readonly json?: 'value' | 'element'
   /** Whether a fraction in an integer field would give it another type, as it does to `price * 1.1`. */
   readonly mayWiden: boolean
 }
@@ -146,10 +144,8 @@ export interface Findings {
   /** The fields that have had no value, and that expressions read as text. */
   readonly declared: readonly string[]
   readonly leaves: readonly Leaf[]
-  /** How many BLOBs its casts and functions parse or print. */
-  readonly printsOfBytes: number
-  /** Set if it prints BLOBs, and binds only with the bytes of its recursive parts. */
-  readonly mayPrintParts?: boolean
+  /** Set if all expressions get recursive parts in this form, because the uses cannot each get their own. */
+  readonly partsAs?: 'bytes' | 'json'
   /** For each source, the outline of its rows; null if it is not known. */
   readonly outlines: readonly (Outline | null)[]
   /** Whether a record can yield no row. */

@@ -31,7 +31,7 @@ export interface Evaluated extends Omit<StepResult, 'batches' | 'wanted'> {
 export type StepLimits = Pick<DerivationStep, 'target' | 'recordsMax' | 'failuresMax' | 'failuresBefore' | 'explains'>
 
 /** `DerivationStep.options`. `known` says what a star stands for. */
-export type StepOptions = Omit<SourceSchemas['options'], 'known'> & { readonly known: SchemaMembers }
+export type StepOptions = Omit<SourceSchemas['options'], 'known'> & { readonly known: SchemaMembers; readonly documentBytesMax: number }
 
 /** A margin for timestamps: one that is accepted during the evaluation must still be accepted when its row is produced. */
 const SLACK_MS = 60_000
@@ -39,10 +39,13 @@ const SLACK_MS = 60_000
 export class Evaluator {
   readonly schemas: SourceSchemas
   readonly #fixed: Pick<DerivationStep, 'plan' | 'source' | 'sourceId'>
+  readonly #documentBytesMax: number
   #known: SchemaMembers | undefined
 
   constructor(plan: Plan, source: number, sourceId: string, layouts: Layouts, config: Config) {
     this.#fixed = { plan, source, sourceId }
+    // DuckDB needs about twelve times the size of a JSON text to parse it. A record beyond that fails alone, and does not stop the topic.
+    this.#documentBytesMax = Math.min(Math.max(config['sql.memory.bytes'] / 16, 16 * 2 ** 20), 64 * 2 ** 20)
     this.schemas = new SourceSchemas(plan.sources[source]!, layouts, config)
   }
 
@@ -68,7 +71,7 @@ export class Evaluator {
   #options(): StepOptions {
     const [{ known, ...options }, { copies = [] }] = [this.schemas.options, this.#fixed.plan.sources[this.#fixed.source]!]
     this.#known ??= schemaMembersOf(new Set(copies.flatMap(({ members, path }) => (members === undefined ? [] : path[0]!))), known)
-    return { ...options, known: this.#known }
+    return { ...options, known: this.#known, documentBytesMax: this.#documentBytesMax }
   }
 }
 

@@ -59,10 +59,11 @@ export interface PrinterOptions {
   readonly selection: Selection
   /** Whether a recursive or empty part is printed as its bytes in Base64. */
   readonly keepsBytes: boolean
+  /** Absent fields take no bytes in a value, so a document may have only so many bytes, and `BYTES_PER_BYTE` more for each of its value. */
+  readonly bytesMax: number
 }
 
-/** Absent fields take no bytes in a value, so a document may have only so many bytes, and so many more for each of its value. */
-const [DOCUMENT_BYTES, BYTES_PER_BYTE] = [16 * 1024 * 1024, 8]
+const BYTES_PER_BYTE = 8
 
 export const [nullText, trueText] = [knownText('null'), knownText('true')]
 /** Ends the path in `lost` of a field whose value has a type that the reader lacks. It is printed as an object with that type's name. */
@@ -80,6 +81,8 @@ function scratchColumn(_: LeafType, path: ColumnPath): LeafColumn {
 export abstract class DocumentPrinter {
   /** The dotted paths of the fields in the last value that their types cannot hold exactly. They are printed as null. */
   readonly lost: string[] = []
+  /** Whether the last value has failed because its document exceeds `bytesMax`. */
+  isTooLarge = false
   protected readonly layout: Layout
   protected readonly site: Site
   protected readonly input: WireInput
@@ -102,15 +105,17 @@ export abstract class DocumentPrinter {
     const { input, out } = this
     const before = out.used
     if (this.lost.length > 0) this.lost.length = 0
-    this.#usedMax = before + DOCUMENT_BYTES + BYTES_PER_BYTE * (end - start)
+    this.#usedMax = before + this.#options.bytesMax + BYTES_PER_BYTE * (end - start)
+    this.isTooLarge = false
     input.open(bytes, start, end)
     try {
       ;(this.#root ??= this.root(rootGroupOf(this.layout)))(0)
       if (input.at !== end) throw malformed
       return null
     } catch (error) {
+      this.isTooLarge = error instanceof ValueTooLongError || out.used > this.#usedMax
       out.used = before
-      return error instanceof ValueTooLongError ? 'limit' : faultOf(error)
+      return this.isTooLarge ? 'limit' : faultOf(error)
     }
   }
 

@@ -39,8 +39,6 @@ export interface Application {
   readonly name: string
   readonly operands: readonly PlanNode[]
   readonly result?: BoundType | undefined
-  /** The inputs of a table function for JSON. */
-  readonly parsed?: readonly BoundType[] | undefined
 }
 
 /** These carry any value, and the next ones a list. Of a text, the latter would read the characters. */
@@ -78,9 +76,7 @@ function applicationsIn(plans: readonly PlanNode[], addsJoins: boolean): Applica
     const own = expressions.flatMap(({ children: operands, qname, type, return_type: result }) =>
       operands === undefined ? [] : { name: qname?.path.at(-1) ?? type!, operands, result },
     )
-    const inputs = operator.qname?.path.at(-1)?.startsWith('json') === true ? (operator.input_table_types?.length ?? 0) : 0
-    const parsed = children[0]?.expressions?.slice(0, inputs).map(typeOf)
-    return [...own, { name: operator.type!, operands: compared, parsed }, ...applicationsIn(children, addsJoins)]
+    return [...own, { name: operator.type!, operands: compared }, ...applicationsIn(children, addsJoins)]
   })
 }
 
@@ -128,12 +124,4 @@ function uncast(node: PlanNode): PlanNode {
 /** Whether a statement casts bytes to text, which escapes quotes and all that is not ASCII. */
 export function castsBytes(applications: readonly Application[]): boolean {
   return applications.some(applied => isCast(applied) && typeOf(applied.operands[0]!).id === 'BLOB' && applied.result!.id === 'VARCHAR')
-}
-
-/** Counts the BLOBs that casts and functions parse or print, also as members of an operand. */
-export function printsOfBytes(applications: readonly Application[]): number {
-  const isText = (type?: BoundType): boolean => /VARCHAR|VARIANT/.test((type?.type_info?.child_type ?? type)?.id ?? '')
-  const printedBy = ({ name, operands, result, parsed }: Application): object | undefined =>
-    /cast|json|->|concat|format|printf/.test(name) && isText(result) ? operands.map(typeOf) : parsed
-  return [...nodesOf(applications.map(printedBy))].filter(({ id }) => id === 'BLOB').length
 }

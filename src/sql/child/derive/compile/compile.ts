@@ -9,17 +9,18 @@ import { elementName, hiddenPrefix, rowName, orderName, positionsName, separator
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
-import { applicationsOf, castsBytes, printsOfBytes, takesElementByName } from '../bound-plan.ts'
+import { applicationsOf, castsBytes, takesElementByName } from '../bound-plan.ts'
 import { constructsIn } from './constructs.ts'
 import { Declarations } from './declarations.ts'
 import { filtersOf } from '../filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
-import { leavesIn, withPartHints } from './leaves.ts'
+import { leavesIn } from './leaves.ts'
 import { lostPartsIn } from './lost-parts.ts'
 import { mentionsIn } from './mentions.ts'
 import { outlineOf } from './outlines.ts'
-import { isPart, partsOf } from './outputs.ts'
+import { partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
+import type { Form } from './part-uses.ts'
 import type { Access } from './passed-fields.ts'
 import { faithfulPrintOf, printed } from '../print.ts'
 import { probesOf } from './probes.ts'
@@ -39,29 +40,27 @@ type Bound = Awaited<ReturnType<typeof bind>>
 
 const DECLARED_MAX = 200
 
-/** Expressions get recursive parts as JSON if the query parses or prints them, and otherwise as the bytes that the table has. */
+/** If the uses of recursive parts cannot each get their form (`part-uses.ts`), all expressions get the same, and `create` warns. */
 export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
-  const decoded = (): Promise<Result> => compileTyped(connection, sql, given)
-  if (!given.some(({ fields }) => hasDecodedFields(fields))) return await decoded()
-  const asBytes = JSON.parse(JSON.stringify(given), (key, value: unknown) => (key === 'isDecoded' ? false : value)) as QuerySource[]
-  const bytes = await compileTyped(connection, sql, asBytes).catch(undefinedIfInvalid)
-  if (bytes === undefined) return withPartHints(await decoded(), ({ copied }) => copied.some(path => path !== null))
-  const json = await decoded().catch(undefinedIfInvalid)
-  const isPrinted = bytes.findings.printsOfBytes > (json?.findings.printsOfBytes ?? 0)
-  if (json === undefined) return { ...bytes, findings: { ...bytes.findings, mayPrintParts: isPrinted } }
-  const isPassed =
-    !isDeepStrictEqual(bytes.columns, json.columns) && !json.columns.some(({ name, type }) => isPart(name) && type === 'JSON')
-  const binary = new Set(bytes.findings.leaves.flatMap(({ path, hint }) => (hint === 'base64' ? path.join('.') : [])))
-  return isPrinted || isPassed ? withPartHints(json, ({ path }) => binary.has(path.join('.'))) : bytes
+  try {
+    return await compileTyped(connection, sql, given)
+  } catch (error) {
+    if (!(error instanceof SqlError) || !given.some(({ fields }) => hasDecodedFields(fields))) throw error
+    for (const partsAs of ['json', 'bytes'] as const) {
+      const result = await compileTyped(connection, sql, given, partsAs).catch(undefinedIfInvalid)
+      if (result !== undefined) return { ...result, findings: { ...result.findings, partsAs } }
+    }
+    throw error
+  }
 }
 
 /** A text column gets the SQL type that its source knows if the query only passes it on or compares it as a time, or does not bind with a text. */
-async function compileTyped(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
+async function compileTyped(connection: DuckDBConnection, sql: string, given: readonly QuerySource[], form?: Form): Promise<Result> {
   const ofTexts = given.map(source => typesOfTexts(source.fields, source))
   const asTexts = given.map((source, at) => ({ ...source, types: (source.types ?? []).filter(type => !ofTexts[at]!.includes(type)) }))
-  const withTypes = (): Promise<Result> => compileOver(connection, sql, given)
+  const withTypes = (): Promise<Result> => compileOver(connection, sql, given, form)
   if (ofTexts.every(types => types.length === 0)) return await withTypes()
-  const plain = await compileOver(connection, sql, asTexts).catch(undefinedIfInvalid)
+  const plain = await compileOver(connection, sql, asTexts, form).catch(undefinedIfInvalid)
   if (plain === undefined) return await withTypes()
   const { comparedAsTimes } = mentionsIn(await parsed(connection, sql))
   const used = plain.sources.flatMap(({ fields }, at) => typesOfTexts(fields, given[at]!))
@@ -78,14 +77,16 @@ function undefinedIfInvalid(error: unknown): undefined {
   if (!(error instanceof SqlError)) throw error
 }
 
-async function compileOver(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
+async function compileOver(connection: DuckDBConnection, sql: string, given: readonly QuerySource[], form?: Form): Promise<Result> {
   const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
   const declarations = new Declarations(query, given)
-  const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access)
+  const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access, form)
   const compileBy = (rewriter: Rewriter): Promise<Result> => compileTree(connection, query, rewriter, given, declarations)
   for (let mended = 0; ; mended++) {
     const rewriter = rewriterOf('types')
     try {
+      // Typed fields alone cannot provide a part in both forms.
+      if (rewriter.parts.needingText.size + rewriter.parts.needingCopy.length > 0) return await compileBy(rewriterOf('positions'))
       return await withTexts(await compileBy(rewriter), rewriterOf, compileBy)
     } catch (error) {
       if (
@@ -108,14 +109,8 @@ async function withTexts(
   compileBy: (rewriter: Rewriter) => Promise<Result>,
 ): Promise<Result> {
   const alike = async (rewriter: Rewriter): Promise<Result | undefined> => {
-    try {
-      const result = await compileBy(rewriter)
-      const findings = { ...result.findings, printsOfBytes: typed.findings.printsOfBytes }
-      return isDeepStrictEqual(result.columns, typed.columns) ? { ...result, findings } : undefined
-    } catch (error) {
-      if (error instanceof SqlError) return undefined
-      throw error
-    }
+    const result = await compileBy(rewriter).catch(undefinedIfInvalid)
+    return isDeepStrictEqual(result?.columns, typed.columns) ? result : undefined
   }
   const [withText, withPositions] = [rewriterOf('texts'), rewriterOf('positions')]
   const newest = withPositions.passed.levels > 1 || withPositions.passed.parsesBytes ? await alike(withPositions) : undefined
@@ -130,6 +125,8 @@ async function compileTree(
   { declared }: Declarations,
 ): Promise<Result> {
   const bound = await bind(connection, written, rewriter, given)
+  if (!rewriter.parts.isServed(rewriter.passed.converted))
+    throw refusal('one use of a recursive part that needs both its bytes and its JSON', 'Name the part again in each expression.')
   const statement = await statementOf(connection, bound)
   const members = new UsedMembers(statement.applications)
   const sources = await shapesOf(bound, members)
@@ -140,11 +137,7 @@ async function compileTree(
       `a column ${part} that does not reach its result, because readers would get the ${part} of the source`,
       lostPartCure(part),
     )
-  const findings = {
-    ...(await findingsOf(bound, sources, declared)),
-    lostParts,
-    printsOfBytes: printsOfBytes(statement.applications ?? []),
-  }
+  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts }
   const unproved = {
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
     ...(castsBytes(statement.applications ?? []) && { castsBytes: true as const }),
@@ -299,6 +292,7 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
       outputs,
       widened,
       given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
+      bound.rewriter.parts.selected,
     ),
     outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
     declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),

@@ -1,12 +1,13 @@
 /** Lists the values in the messages of a derived topic, so that its table can get the types of its query. */
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
-import type { Findings, Leaf } from '../../../derive/calls.ts'
+import type { Leaf } from '../../../derive/calls.ts'
 import type { Copy } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
 import { duckdb } from '../../duckdb.ts'
 import { leavesOf } from './outputs.ts'
 import type { Output, RecordParts } from './outputs.ts'
+import { keyOf } from './part-uses.ts'
 import { isFurther, writtenName } from '../typed-fields.ts'
 
 interface Source {
@@ -14,27 +15,35 @@ interface Source {
   readonly copies: readonly Copy[]
 }
 
-/** `widened` is what the query returns if its integer fields have fractions. */
+/** `widened` is what the query returns if its integer fields have fractions. `parts` is `PartUses.selected`. */
 export function leavesIn(
   { members }: RecordParts,
   outputs: readonly Output[],
   widened: readonly Output[],
   sources: readonly Source[],
+  parts: ReadonlySet<string>,
 ): Leaf[] {
   const whole = outputs.find(({ name, type }) => folded(name) === 'value' && type.typeId === duckdb.DuckDBTypeId.STRUCT)
   const roots = whole === undefined ? members.map(one => ({ ...one, root: [one.field] })) : [{ ...whole, root: [] }]
   return roots.flatMap(({ name, type, root }, member) => {
     const others = leavesOf(widened.find(other => other.name === name)?.type ?? type, [])
     const copies = sources.map(source => source.copies.find(copy => copy.member === member))
-    return leavesOf(type, []).map(({ path, hint, json }, at) => {
+    return leavesOf(type, []).flatMap(({ path, hint, opaque }, at) => {
       const written = copies.map((copy, source) => copy && writtenBelow(sources[source]!.fields, copy.path, path))
-      return {
+      const leaf = {
         path: [...root, ...(written.find(names => names !== undefined) ?? path)],
         copied: copies.map((copy, source) => (copy === undefined ? null : [...copy.path, ...written[source]!])),
         hint,
-        ...(json && { json }),
         mayWiden: hint !== others[at]?.hint,
       }
+      const isPart = [name, ...(/\W/.test(name) ? [''] : [])].some(first => parts.has(keyOf([first, ...path])))
+      if (!isPart || opaque === undefined || (hint !== null && copies.every(copy => copy === undefined))) return leaf
+      // A recursive part becomes a text, since the paths of a tree would use up all columns. In a list, it is a map of texts.
+      const [text, map] = [
+        { ...leaf, hint: 'text' },
+        { ...leaf, hint: 'map' },
+      ]
+      return opaque === 'value' ? text : [map, { ...text, path: [...leaf.path, '*'] }]
     })
   })
 }
@@ -58,19 +67,4 @@ function membersOf(field: ValueField | undefined): readonly ValueField[] {
   if (groupKind(field.type) === 'struct') return field.type
   const inner = (field.type[0]!.type as readonly ValueField[]).at(-1)!
   return groupKind(field.type) === 'list' ? membersOf(inner) : [{ name: '*', type: inner.type }]
-}
-
-/** A recursive part becomes a text, since the paths of a tree would use up all columns. In a list, it is a map of texts. */
-export function withPartHints<Result extends { findings: Findings }>(result: Result, isPart: (leaf: Leaf) => boolean): Result {
-  const leaves = result.findings.leaves.flatMap(leaf => {
-    if (leaf.json === undefined || !isPart(leaf)) return leaf
-    const text = { ...leaf, hint: 'text' }
-    return leaf.json === 'value'
-      ? text
-      : [
-          { ...leaf, hint: 'map' },
-          { ...text, path: [...leaf.path, '*'] },
-        ]
-  })
-  return { ...result, findings: { ...result.findings, leaves } }
 }

@@ -3,8 +3,10 @@ import type { LostPart } from '../../../derive/calls.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { recordAlias } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
-import { argumentsOf, castTypeOf, namesIn, nodesOf } from '../tree.ts'
+import { argumentsOf, castTypeOf, leadingItemsOf, literalOf, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
+
+const HASHES = /^(hash|md5|sha\d)/i
 
 /** `query` is the tree as it was written. */
 export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: readonly SourceShape[]): LostPart[] {
@@ -35,14 +37,30 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
     const replaced = items.flatMap(({ replace_list: list = [] }) => list.filter(({ key }) => isPart(key)).map(({ value }) => value))
     const values = [...items.filter(sets), ...replaced]
     const renames = items.flatMap(({ rename_list: list = [] }) => list)
-    const isGiven = renames.some(({ value }) => isPart(value)) || nodes.some(node => namesOf(node)?.some(isPart) && readsTopic(node))
+    const renamed = nodes.filter(node => namesOf(node)?.some(isPart) && readsTopic(node))
+    const isGiven = renames.some(({ value }) => isPart(value)) || renamed.length > 0
     const others = [...nodesOf(query, node => !values.includes(node))].filter(
       node => !values.includes(node) && !(items.includes(node) && passes(node)),
     )
     const isRead = namesIn(others).flat().some(isPart) || renames.some(({ key }) => isPart(key.column))
     // A branch of a union may pad a column that the query reads.
     const isPadded = isRead && nodes.some(({ type }) => type === 'SET_OPERATION_NODE')
-    const isMask = part !== 'timestamp' && (isGiven || values.some(value => isNull(value) || !placed.has(value)))
+    // A helper column is one of several things that its SELECT computes, and is no constant, hash or change of the part itself.
+    const isHelper = (value: Node | undefined): boolean => {
+      const [select, inside] = [nodes.find(node => node.select_list?.includes(value!)), [...nodesOf(value)]]
+      const computesMore =
+        select?.from_table!.type === 'JOIN' ||
+        select?.select_list!.some(item => item !== value && item.class !== 'STAR' && !item.column_names)
+      const changesPart = sources.some(({ own }) => own.includes(part)) && namesIn(inside).flat().some(isPart)
+      return (
+        computesMore === true && namesIn(inside).length > 0 && !changesPart && !inside.some(node => HASHES.test(node.function_name ?? ''))
+      )
+    }
+    const given = renamed.map(
+      node => leadingItemsOf((node['query_node'] as Node | undefined) ?? node.subquery?.node ?? {})[namesOf(node)!.findIndex(isPart)],
+    )
+    const setting = [...given, ...values.filter(value => isNull(value) || !placed.has(value))]
+    const isMask = part !== 'timestamp' && (renames.some(({ value }) => isPart(value)) || !setting.every(isHelper))
     if ((values.some(isNull) && !isPadded) || ((values.length > 0 || isGiven) && !isRead)) return { part, isMask }
     const isExcluded = items.some(star => star.relation_name === undefined && star.exclude_list?.some(isPart) === true)
     return isExcluded || (part !== 'timestamp' && values.some(value => ownNameOf(value) === undefined)) ? { part, isMask: false } : []
@@ -56,9 +74,9 @@ function ownNameOf(node: Node): string | undefined {
   if (node.class === 'CAST' && castTypeOf(node) === 'VARCHAR') return ownNameOf(node['child'] as Node)
   // The parser takes `->` for a lambda.
   const takesMember = /^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(node.function_name ?? node.type ?? '')
-  return takesMember ? (last?.['literal'] as { text?: string } | undefined)?.text : node.column_names?.at(-1)
+  return takesMember ? literalOf(last)?.text : node.column_names?.at(-1)
 }
 
 function isNull(node: Node): boolean {
-  return node.class === 'CAST' ? isNull(node['child'] as Node) : /NULL/.test((node['literal'] as { kind: string } | undefined)?.kind ?? '')
+  return node.class === 'CAST' ? isNull(node['child'] as Node) : /NULL/.test(literalOf(node)?.kind ?? '')
 }

@@ -2,7 +2,7 @@
 import { columnName } from '../../../../../storage/values/value-fields.ts'
 import { folded } from '../../../sql-text.ts'
 import { isLength, parametersIn, unnestedBy } from './text-syntax.ts'
-import { argumentsOf, changedBy, namesIn, nodesOf } from '../tree.ts'
+import { argumentsOf, changedBy, literalOf, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** Names are those of columns, in lower case. A name counts wherever it is in the query. */
@@ -35,8 +35,7 @@ export function mentionsIn(query: Node): Mentions {
     new Set(names.flatMap(name => (name === undefined ? [] : folded(columnName(name, false)))))
   const partsOf = (node: Node): Node[] =>
     EXTRACTS.has(node.type!) ? node.children! : folded(node.function_name ?? '') === 'struct_extract' ? argumentsOf(node) : []
-  const lastOf = (node: Node | undefined): string | undefined =>
-    node && (node.column_names?.at(-1) ?? (partsOf(node)[1]?.['literal'] as { text?: string } | undefined)?.text)
+  const lastOf = (node: Node | undefined): string | undefined => node && (node.column_names?.at(-1) ?? literalOf(partsOf(node)[1])?.text)
   const listOf = (node: Node): Node | undefined => (/^(list|array)_/i.test(node.function_name ?? '') ? argumentsOf(node)[0] : undefined)
   const [paths, starred] = [namesIn(nodes), nodes.map(node => node.relation_name)]
   const onlyAs = (operandsOf: (node: Node) => Node[]): Set<string> => {
@@ -65,19 +64,15 @@ export function mentionsIn(query: Node): Mentions {
     counted: onlyAs(node => (isLength(node) ? argumentsOf(node) : [])),
     packed: onlyAs(node => (folded(node.function_name ?? '') === 'struct_pack' ? argumentsOf(node) : [])),
     comparedAsTimes: onlyAs(node => (node === query ? (node.select_list ?? []) : timesComparedBy(node))),
-    indexed: setOf(nodes.map(partsOf).map(([base, index]) => (isInteger(index) ? lastOf(base) : undefined))),
+    indexed: setOf(nodes.map(partsOf).map(([base, index]) => (literalOf(index)?.kind === 'INTEGER' ? lastOf(base) : undefined))),
     starred: setOf(starred),
     hasStar: nodes.some(node => node.class === 'STAR'),
   }
 }
 
-function isInteger(node: Node | undefined): boolean {
-  return (node?.['literal'] as { kind: string } | undefined)?.kind === 'INTEGER'
-}
-
 function timesComparedBy(node: Node): Node[] {
   if (node.class !== 'COMPARISON' && node.class !== 'BETWEEN') return []
   const operands = ['left', 'right', 'input', 'lower', 'upper'].map(part => node[part] as Node | undefined).filter(one => one !== undefined)
-  const isTime = ({ literal }: Node): boolean => /^-?\d+(:\d| [a-z])/i.test((literal as { text?: string } | undefined)?.text ?? '')
+  const isTime = (operand: Node): boolean => /^-?\d+(:\d| [a-z])/i.test(literalOf(operand)?.text ?? '')
   return operands.filter(isTime).length === operands.length - 1 ? operands : []
 }

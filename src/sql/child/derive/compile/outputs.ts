@@ -65,14 +65,18 @@ export function partsOf(outputs: readonly Output[], fieldNames: ReadonlyMap<stri
   }
 }
 
+/** `opaque` is set for JSON and bytes, and says whether the value is the element of a list. */
+type TypeLeaf = Pick<Leaf, 'path' | 'hint'> & { readonly opaque?: 'value' | 'element' }
+
 /** The values below a column, with the type hints that they need: JSON tells neither a decimal from a DOUBLE, nor a text from a date. */
-export function leavesOf(type: DuckDBType, path: readonly string[], isElement = false): Pick<Leaf, 'path' | 'hint' | 'json'>[] {
-  if (type.alias === 'JSON') return [{ path, hint: null, json: isElement ? 'element' : 'value' }]
+export function leavesOf(type: DuckDBType, path: readonly string[], isElement = false): TypeLeaf[] {
+  const opaque = isElement ? 'element' : 'value'
+  if (type.alias === 'JSON') return [{ path, hint: null, opaque }]
   if (type.typeId === ids.LIST || type.typeId === ids.ARRAY) return leavesOf(type.valueType, path, true)
   if (type.typeId === ids.MAP) return [{ path, hint: 'map' }, ...leavesOf(type.valueType, [...path, '*'])]
   if (type.typeId === ids.STRUCT) return type.entryTypes.flatMap((entry, at) => leavesOf(entry, [...path, type.entryNames[at]!]))
   if (type.typeId === ids.DECIMAL) return [{ path, hint: `decimal(${type.width},${type.scale})` }]
-  if (type.typeId === ids.BLOB) return [{ path, hint: 'base64' }]
+  if (type.typeId === ids.BLOB) return [{ path, hint: 'base64', opaque }]
   if (TIMES.has(type.typeId) && type.typeId !== ids.TIMESTAMP_TZ) return [{ path, hint: 'timestamp' }]
   // The hint `text` would make a text of the whole list.
   return [{ path, hint: type.typeId === ids.VARCHAR && !isElement ? 'text' : null }]

@@ -12,6 +12,8 @@ import { addPositions } from './joined-lists.ts'
 import type { Positioned } from './joined-lists.ts'
 import { keywords } from './functions.ts'
 import type { Functions } from './functions.ts'
+import { PartUses } from './part-uses.ts'
+import type { Form } from './part-uses.ts'
 import { PassedFields } from './passed-fields.ts'
 import type { Access } from './passed-fields.ts'
 import { passItem } from './passed-times.ts'
@@ -44,6 +46,7 @@ export class Rewriter {
   /** The same, but an outer join does not count. */
   filters = false
   readonly passed: PassedFields
+  readonly parts: PartUses
   /** Parts of the record that the query names without a qualifier, which would be refused if messages had such a field. */
   readonly bare: readonly string[]
   /**
@@ -67,13 +70,14 @@ export class Rewriter {
   readonly #root: Node
 
   /** Throws SqlError. */
-  constructor(query: Node, sources: readonly QuerySource[], functions: Functions, access: Access) {
+  constructor(query: Node, sources: readonly QuerySource[], functions: Functions, access: Access, form?: Form) {
     this.#root = query
     const masked = maskedIn(query)
     const spelled = new Set([...masked, ...namesIn([...nodesOf(query)]).flatMap(path => path.map(folded))])
     this.#sources = sources
     this.#functions = functions
-    this.uses = sources.map(source => new SourceUse(source, masked, spelled))
+    this.parts = new PartUses(query, sources, form)
+    this.uses = this.parts.sources.map(source => new SourceUse(source, masked, spelled))
     this.#checkExpressions(query)
     if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
     this.bare = resolveRecordNames(query, this.uses)
@@ -86,6 +90,7 @@ export class Rewriter {
     this.passed = new PassedFields(query, {
       uses: this.uses,
       access,
+      needingText: this.parts.needingText,
       sourceOf: table => this.#sourceOf(table),
       unnests: node => this.#unnests(node),
     })

@@ -3,7 +3,7 @@ import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import { lastValues } from '../../../calls.ts'
 import { elementSeparator, hiddenPrefix, textsName } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
-import { aliasOf, argumentsOf, call, cast, castTypeOf, column, integer, nodesOf, selectOf, text } from '../tree.ts'
+import { aliasOf, argumentsOf, call, cast, castTypeOf, column, integer, literalOf, nodesOf, selectOf, text } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** Functions whose first argument is a JSON document. */
@@ -85,7 +85,7 @@ function operandsOf(reader: Node): Omit<TextOperand, 'names' | 'isBare'>[] {
 }
 
 function comparedIn(nodes: readonly Node[]): Omit<TextOperand, 'names' | 'isBare'>[] {
-  const literals = nodes.map(node => node['literal'] as { kind: string; text?: string } | undefined)
+  const literals = nodes.map(literalOf)
   const [node, other] = nodes.filter((_, at) => literals[at]?.kind !== 'STRING')
   const others = literals.flatMap(literal => (literal?.kind === 'STRING' ? (literal.text ?? '') : []))
   return node === undefined || other !== undefined ? [] : [{ node, reads: 'compared', others }]

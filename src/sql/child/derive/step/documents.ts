@@ -28,7 +28,7 @@ import type { TypedDocument } from './typed-documents.ts'
 import type { SourceOptions } from './encoding.ts'
 
 /** Why a record has no document, or the field that cannot be taken from it. */
-export type DocumentFailure = AsBytesReason | { readonly field: string }
+export type DocumentFailure = AsBytesReason | 'size' | { readonly field: string }
 
 /** Printed documents are kept for a second reader until they have so many bytes together. */
 const KEPT_BYTES_MAX = 12 * 1024 * 1024
@@ -46,8 +46,9 @@ export class Documents {
   readonly #printers: (DocumentPrinter | undefined)[]
   /** By row: the dotted paths of the fields whose values its printed document lacks. */
   readonly #lost = new Map<number, readonly string[]>()
+  #isTooLarge = false
 
-  constructor(records: StepRecords, plan: Plan, shape: SourceShape, options: SourceOptions, out: PrintedBytes) {
+  constructor(records: StepRecords, plan: Plan, shape: SourceShape, options: SourceOptions, out: PrintedBytes, bytesMax: number) {
     const [{ schemas, subject, message }, { copies = [], stars = [] }] = [options, shape]
     const texts = (shape.texts ?? []).filter(text => text !== null)
     // Other topics may read the rows of an earlier release's plan, so these keep their form.
@@ -72,10 +73,11 @@ export class Documents {
       message,
       decoderOf: (writer, ref) => {
         const Printer = writer.format === 'avro' ? AvroPrinter : ProtobufPrinter
-        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, selection, keepsBytes })
+        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, selection, keepsBytes, bytesMax })
         return (bytes, _start, body, end, row) => {
           const fault = printer.print(bytes, body, end)
           if (fault === null) this.#printers[row] = printer
+          this.#isTooLarge = printer.isTooLarge
           return fault
         }
       },
@@ -125,14 +127,14 @@ export class Documents {
   }
 
   /** Returns null if the document is now in `#out`. It tells the formats apart as `AutoReader` does. */
-  #print(record: RecordCursor, row: number): AsBytesReason | 'json' | null {
+  #print(record: RecordCursor, row: number): AsBytesReason | 'size' | 'json' | null {
     const [out, dispatch] = [this.#out, this.#dispatch]
     if (this.#ends[row]! > 0) return null
     if (out.used > KEPT_BYTES_MAX) this.#ends.fill((out.used = 0))
     this.#starts[row] = out.used
     const reason = dispatch.read(record, row)
     const [printer, { bytes, valueEnd: end }] = [this.#printers[row], record]
-    if (reason === 'limit') return reason
+    if (reason === 'limit') return this.#isTooLarge ? 'size' : reason
     if (reason !== null) return bytes[Math.min(skipPrelude(bytes, dispatch.body, end), end - 1)] === braceOpen ? 'json' : reason
     if (printer === undefined) return 'json'
     this.#ends[row] = out.used

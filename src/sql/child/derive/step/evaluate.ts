@@ -40,9 +40,9 @@ export async function evaluate(connection: DuckDBConnection, step: DerivationSte
 
 async function evaluateInto(output: number, connection: DuckDBConnection, step: DerivationStep, memory: StepMemory): Promise<StepResult> {
   const records = new StepRecords(memory.read(step.input), step.parts, step.recordsMax)
-  const { known, ...options } = deserialize(Buffer.from(step.options, 'base64')) as StepOptions
+  const { known, documentBytesMax, ...options } = deserialize(Buffer.from(step.options, 'base64')) as StepOptions
   const shape = step.plan.sources[step.source]!
-  const documents = new Documents(records, step.plan, shape, options, memory.documents)
+  const documents = new Documents(records, step.plan, shape, options, memory.documents, documentBytesMax)
   const variants = new Variants(connection, step, options, records, documents)
   const [wanted, { outcome }] = [await variants.run(), variants]
   if (wanted.length > 0) return { ...nothing, wanted }

@@ -214,4 +214,5 @@ const unreadTexts: Readonly<Record<string, string>> = {
   'unknown-schema': 'The registry has no schema with its id.',
   'bad-schema': 'Its schema cannot be used.',
   limit: `It is nested more than ${valueLimits.depth} levels deep, or has too many items.`,
+  size: 'Its JSON, in which absent fields are null, is too large. The limit is a sixteenth of sql.memory.bytes, from 16 to 64 MiB.',
 }

@@ -1,0 +1,215 @@
+/**
+ * Decides for each use of a recursive or empty part whether it gets bytes or JSON (ADR 215). It follows each part from its source, through
+ * syntax that only carries values, such as subscripts, lambdas and subqueries, to the operation or result column that takes it.
+ */
+import { groupKind } from '../../../../../storage/values/value-fields.ts'
+import type { QuerySource } from '../../../derive/calls.ts'
+import type { UsedField } from '../../../derive/plan.ts'
+import { folded } from '../../../sql-text.ts'
+import { aliasOf, argumentsOf, changedBy, column, joinsIn, leadingItemsOf, literalOf, namesIn, nodesOf, tablesIn } from '../tree.ts'
+import type { Node } from '../tree.ts'
+import { itemOf } from '../typed-fields.ts'
+import { isLambda, parametersIn, unnestColumnsOf, unnestedBy } from './text-syntax.ts'
+
+export type Form = 'bytes' | 'json'
+
+/** A part within a value or a row. `path` leads to it, with `*` for a list or a map. */
+interface Held {
+  readonly part: UsedField
+  readonly path: readonly string[]
+  /** The name in the query from which an expression has taken it. Absent while it is only passed on. */
+  readonly name?: Node | undefined
+}
+
+const TAKES_BYTES = /^(hash|md5\w*|sha\d+|(to_)?(hex|base64)|decode|octet_length|compare_\w+|(list|array)_(contains|has\w*|position))$/
+const IGNORES_PARTS = /^(operator_is(_not)?_null|len|(array_)?length|cardinality|map_(keys|contains))$/
+const CARRIES = /^(column_ref|operator_(coalesce|try)|case_expr|if|nullif|greatest|least|struct_(pack|insert|update|concat))$/
+const TAKES_ITEM = /^((list|array|struct)_(extract|element|first|last|any_value|min|max|reduce)|map_extract_value|un(nest|list))$/
+const MAKES_LIST = /^((list|array|map)(?!_(to_|string_agg|aggr))(_\w+)?|element_at|flatten|apply|filter|repeat|\|\|)$/
+
+export class PartUses {
+  /** With `isDecoded` false on the parts whose columns have bytes. */
+  readonly sources: readonly QuerySource[]
+  /** The names in the query that need the JSON of such a part. `PassedFields` replaces them with the text of the field if it can. */
+  readonly needingText = new Set<Node>()
+  /** The result's parts, by `keyOf` their paths. A column without a name has the empty one. */
+  readonly selected = new Set<string>()
+  /** The parts with bytes in their columns that the result needs as JSON, by `keyOf` their paths in the source. They must be copied. */
+  readonly needingCopy: string[] = []
+  readonly #forms = new Map<UsedField, Map<Node | undefined, Set<Form>>>()
+
+  /** `only` gives all expressions the same form. */
+  constructor(query: Node, sources: readonly QuerySource[], only?: Form) {
+    const tables = sources.flatMap(({ paths, fields }) => paths.map(path => [folded(path.join('.')), partsIn(fields)] as const))
+    for (const held of this.#rowOf(query, new Map(tables), [])) {
+      const isRaw = /^(key|value)$/.test(held.path.join())
+      // Keys and headers are never copied.
+      const name = held.name ?? (/^(key|headers)$/.test(held.path[0]!) ? column('key') : undefined)
+      this.#take([{ ...held, name }], isRaw ? 'bytes' : 'json')
+      if (!isRaw) this.selected.add(keyOf(held.path))
+    }
+    const forms = new Map(tables.flatMap(([, parts]) => parts).map(held => [held.part, only ?? this.#formOf(held)]))
+    const typed = (field: UsedField): UsedField => {
+      if (typeof field.type === 'object') return { ...field, type: field.type.map(typed) }
+      return forms.get(field) === 'bytes' ? { ...field, isDecoded: false } : field
+    }
+    this.sources = sources.map(source => ({ ...source, fields: source.fields.map(typed) }))
+  }
+
+  /** Whether each use gets its form, once `PassedFields` has done its work. `converted` are the fields that it could not copy. */
+  isServed(converted: Iterable<string>): boolean {
+    const isConverted = (key: string): boolean => [...converted].some(path => `${key}.`.startsWith(`${folded(path)}.`))
+    return namesIn([...this.needingText]).length === 0 && !this.needingCopy.some(isConverted)
+  }
+
+  /** Returns the form that the column of a part has. */
+  #formOf({ part, path }: Held): Form {
+    const uses = [...(this.#forms.get(part) ?? [])]
+    if (uses.length > 0 && !uses.some(([, forms]) => forms.has('bytes'))) return 'json'
+    for (const [name, forms] of uses.filter(([, all]) => all.has('json'))) {
+      if (name === undefined) this.needingCopy.push(keyOf(path))
+      // One name cannot have both forms. Its clone is never replaced.
+      else this.needingText.add(forms.size > 1 ? { ...name } : name)
+    }
+    return 'bytes'
+  }
+
+  #take(all: readonly Held[], form: Form): Held[] {
+    for (const { part, name } of all) {
+      const uses = this.#forms.get(part) ?? this.#forms.set(part, new Map()).get(part)!
+      uses.set(name, (uses.get(name) ?? new Set<Form>()).add(form))
+    }
+    return []
+  }
+
+  /** Returns the parts in the rows of a query, whose first columns get the names `given`. `outer` has those of the queries around it. */
+  #rowOf(query: Node, visible: ReadonlyMap<string, Held[]>, outer: readonly Held[], given: readonly string[] = []): Held[] {
+    const tables = new Map(visible)
+    for (const { key, value } of query.cte_map?.map ?? [])
+      tables.set(folded(key), this.#rowOf(value.query_node, tables, outer, value.aliases))
+    if (query.select_list === undefined) {
+      const later = String(query['setop_type']).endsWith('BY_NAME')
+        ? []
+        : [...given, ...leadingItemsOf(query).map(nameOf).slice(given.length)]
+      return (query.children ?? []).flatMap((child, at) => this.#rowOf(child, tables, outer, at === 0 ? given : later))
+    }
+    const [columns, scope, row]: [Held[], Held[], Held[]] = [[], [...outer], []]
+    for (const table of tablesIn(query.from_table!)) {
+      const held = this.#tableOf(table, tables, scope)
+      columns.push(...held)
+      scope.push(...held, ...within(aliasOf(table), held))
+    }
+    for (const [at, item] of query.select_list.entries()) {
+      const starred = item.relation_name === undefined ? columns : this.#below(scope, item.relation_name)
+      const held = item.class === 'STAR' ? this.#starred(item, starred, scope) : this.#columnsOf(item, given[at] ?? nameOf(item), scope)
+      row.push(...(item.class === 'STAR' && at < given.length ? underAnyName(held) : held))
+      if (item.alias !== undefined && !scope.some(({ path }) => path[0] === folded(item.alias!))) scope.push(...held)
+    }
+    for (const condition of operandsOf([query['where_clause'], joinsIn(query.from_table!)])) this.#valueOf(condition, scope)
+    return row
+  }
+
+  #tableOf(table: Node, tables: ReadonlyMap<string, Held[]>, scope: readonly Held[]): Held[] {
+    const [path, names] = [table.qualified_name?.path, table.column_name_alias]
+    if (table.subquery !== undefined) return this.#rowOf(table.subquery.node, tables, scope, names)
+    if (table.function !== undefined) return within(unnestColumnsOf(table)?.[0] ?? '*', this.#passedBy(table.function, scope))
+    const held = tables.get(folded(path?.join('.') ?? '')) ?? operandsOf(table).flatMap(value => within('*', this.#valueOf(value, scope)))
+    return names === undefined ? held : underAnyName(held)
+  }
+
+  #starred(star: Node, columns: readonly Held[], scope: readonly Held[]): Held[] {
+    return [
+      ...columns.filter(({ path }) => !changedBy(star).map(folded).includes(path[0]!)),
+      ...(star.replace_list ?? []).flatMap(({ key, value }) => within(key, this.#valueOf(value, scope))),
+      ...(star.rename_list ?? []).flatMap(({ key, value }) => within(value, this.#below(columns, key.column))),
+    ]
+  }
+
+  /** UNNEST makes a column of each member of a struct, and with an option also of the members within them. */
+  #columnsOf(item: Node, name: string, scope: readonly Held[]): Held[] {
+    const [value, option] = /^un(nest|list)$/i.test(item.function_name ?? '') ? argumentsOf(item) : []
+    if (value === undefined || (option === undefined && this.#passedBy(value, scope).every(({ path }) => path[0] === '*')))
+      return within(name, this.#passedBy(item, scope))
+    return this.#valueOf(value, scope).map(held => {
+      const last = option === undefined ? 0 : held.path.findLastIndex(step => step !== '*')
+      return { ...held, path: last < 0 ? [folded(name)] : held.path.slice(last) }
+    })
+  }
+
+  /** As `#valueOf`, but a plain name, or the UNNEST of one, only passes its parts on. */
+  #passedBy(node: Node, scope: readonly Held[]): Held[] {
+    if (unnestedBy(node) !== undefined) return this.#below(this.#passedBy(argumentsOf(node)[0]!, scope))
+    return node.column_names?.reduce((held, name) => this.#below(held, name, node), [...scope]) ?? this.#valueOf(node, scope)
+  }
+
+  /** Returns the parts in a member, or without `member` in an element. The member of a part itself is taken from its JSON. */
+  #below(all: readonly Held[], member?: string, name?: Node): Held[] {
+    return all.flatMap(held => {
+      const [first, ...path] = held.path
+      if (first === '*' || first === folded(member ?? '*')) return { ...held, path }
+      if (member === undefined) return held
+      return first === undefined ? this.#take([{ ...held, name: held.name ?? name }], 'json') : []
+    })
+  }
+
+  /** Notes the uses in an expression, and returns the parts in its value. */
+  #valueOf(node: Node, scope: readonly Held[]): Held[] {
+    // In `child.hex()`, the first argument is in the name of the function.
+    const named = namesIn([node]).flatMap(names => names.reduce((all, name) => this.#below(all, name, node), [...scope]))
+    let held: Held[] = named.map(one => ({ ...one, name: one.name ?? node }))
+    const [kind, operands] = [folded(node.function_name ?? node.type!), operandsOf(node)]
+    if (node.subquery !== undefined) held = this.#below(underAnyName(this.#rowOf(node.subquery.node, new Map(), scope)))
+    for (const operand of operands) {
+      const parameters = [...parametersIn([operand])]
+      const bound = parameters.slice(0, /reduce/.test(kind) ? 2 : 1).flatMap(name => within(name, this.#below(held)))
+      const inner = [...scope.filter(({ path }) => !parameters.includes(path[0]!)), ...bound]
+      const value = isLambda(operand) ? within('*', this.#valueOf(operand['expr'] as Node, inner)) : this.#valueOf(operand, scope)
+      held = [...(isLambda(operand) && /transform|apply/.test(kind) ? [] : held), ...(operand.alias ? within(operand.alias, value) : value)]
+    }
+    const texts = operands.map(literalOf).flatMap(one => (one?.kind === 'STRING' ? (one.text ?? '') : []))
+    const [whole, isBinary] = [held.filter(({ path }) => path.length === 0), operands.some(isCastToBytes)]
+    if (CARRIES.test(kind) || node['subquery_type'] === 'SCALAR') return held
+    if (TAKES_ITEM.test(kind)) return this.#below(held, texts[0])
+    if (IGNORES_PARTS.test(kind)) return this.#take(kind.startsWith('len') ? whole : [], 'json')
+    if (TAKES_BYTES.test(kind) || isCastToBytes(node)) return this.#take(held, texts.some(text => text.startsWith('{')) ? 'json' : 'bytes')
+    if (kind === '||' && whole.length === 1 && !isBinary) return this.#take(held, 'json')
+    if (kind === 'map_entries') return within('*', within('value', this.#below(held)))
+    return MAKES_LIST.test(kind) ? within('*', this.#below(held)) : this.#take(held, 'json')
+  }
+}
+
+/** Lists and maps add nothing to it. */
+export function keyOf(path: readonly string[]): string {
+  return folded(path.filter(step => step !== '*').join('.'))
+}
+
+function partsIn(fields: readonly UsedField[]): Held[] {
+  const heldBy = (field: UsedField): Held[] => {
+    if (typeof field.type === 'string') return field.isDecoded === true ? [{ part: field, path: [] }] : []
+    return groupKind(field.type) === 'struct' ? partsIn(field.type) : within('*', heldBy(itemOf(field.type)))
+  }
+  return fields.flatMap(field => within(field.name, heldBy(field)))
+}
+
+function within(step: string, all: readonly Held[]): Held[] {
+  return all.map(held => ({ ...held, path: [folded(step), ...held.path] }))
+}
+
+/** For columns that are renamed by their places, which are not known here. */
+function underAnyName(columns: readonly Held[]): Held[] {
+  return columns.map(held => ({ ...held, path: held.path.with(0, '*') }))
+}
+
+/** Returns the outermost expressions within a node, without those of its subquery. */
+function operandsOf(node: object): Node[] {
+  const isOpen = (inner: Node): boolean => inner === node || (inner.class === undefined && inner !== (node as Node).subquery)
+  return [...nodesOf(node, isOpen)].filter(inner => inner !== node && inner.class !== undefined)
+}
+
+function isCastToBytes(node: Node): boolean {
+  return /"(blob|bytea|(var)?binary)"/i.test(JSON.stringify(node['type_expr'] ?? null))
+}
+
+function nameOf({ alias, column_names: names }: Node): string {
+  return alias ?? names?.at(-1) ?? ''
+}

@@ -1,0 +1,89 @@
+/** Each use of a recursive part gets bytes or JSON, whatever else the query does with that part or with others. */
+import assert from 'node:assert/strict'
+import { hash } from 'node:crypto'
+import { test } from 'node:test'
+import protobuf from 'protobufjs'
+import { jobInProcess } from '../sql/in-process.ts'
+import { compiled, register } from './in-process.ts'
+
+const schema = `syntax = "proto3"; message M { int32 id = 1; M child = 2; Ping ping = 3; repeated M kids = 4; map<string, M> named = 5; repeated Item items = 6; }
+  message Ping {} message Item { int32 n = 1; M a = 2; M b = 3; }`
+const content = { id: 1, child: { id: 2 }, ping: {}, kids: [{ id: 3 }], named: { k: { id: 4 } }, items: [{ a: { id: 5 }, b: { id: 6 } }] }
+const value = Buffer.concat([register('PROTOBUF', schema), protobuf.parse(schema).root.lookupType('M').encode(content).finish()])
+const part = (id: number) => ({ id, child: null, ping: null, kids: [], named: {}, items: [] })
+
+const ofBytes = {
+  'hex(child)': '0802',
+  'child.to_base64()': 'CAI=',
+  "md5(child || 'salt'::BLOB)": hash('md5', '\b\u0002salt'),
+  'hex(coalesce(ping, child))': '',
+  'hex(kids[1])': '0803',
+  "hex(named['k'])": '0804',
+  'hex(map_entries(named)[1].value)': '0804',
+  '[hex(k) FOR k IN kids]': ['0803'],
+  'list_transform(items, lambda i: hex(i.a))': ['0805'],
+  '(SELECT hex(child))': '0802',
+  "ping = ''": true,
+}
+const ofJson = {
+  child: part(2),
+  ping: {},
+  kids: [part(3)],
+  'child.id': 2,
+  "child ->> 'id'": '2',
+  'coalesce(child, NULL)': part(2),
+  'child::VARCHAR': JSON.stringify(part(2)),
+  'kids[1]': part(3),
+  "md5(child || 'salt')": hash('md5', `${JSON.stringify(part(2))}salt`),
+  "list_transform(kids, lambda k: k ->> 'id')": ['3'],
+  'items[1].b.id': 6,
+  "ping = '{}'": true,
+}
+
+test('uses of recursive parts', async t => {
+  const job = await jobInProcess(t)
+  const resultOf = async (sql: string) => {
+    const { plan, run } = await compiled(job, sql, { t: [value] })
+    const { rows, values, failed } = await run()
+    const hints = Object.fromEntries(plan.leaves.map(({ path, hint }) => [path.join('.'), hint]))
+    return { row: JSON.parse(values[0] ?? 'null'), key: rows[0]?.key, failed, hints, partsAs: plan.partsAs }
+  }
+  const assertRow = async (sql: string, expected: object, form?: string) => {
+    const { row, failed, partsAs } = await resultOf(sql)
+    assert.deepEqual([row, failed, partsAs], [expected, [], form], sql)
+  }
+
+  await t.test('a use gets the same alone and beside all others', async () => {
+    for (const uses of [ofBytes, ofJson, { ...ofBytes, ...ofJson }]) {
+      const list = Object.keys(uses).map((item, at) => `${item} AS c${at}`)
+      await assertRow(`SELECT ${list.join(', ')} FROM t`, Object.fromEntries(Object.values(uses).map((one, at) => [`c${at}`, one])))
+    }
+  })
+
+  await t.test('a part is followed through subqueries, unions and lists', async () => {
+    for (const [sql, row] of Object.entries({
+      'SELECT hex(x) AS h, child FROM (SELECT coalesce(child, NULL) AS x, child FROM t)': { h: '0802', child: part(2) },
+      'WITH m(x, y) AS (SELECT child, ping FROM t) SELECT hex(x) AS h, x.id, y FROM m': { h: '0802', id: 2, y: {} },
+      'SELECT hex(x) AS h, y FROM (SELECT child AS x, ping AS y FROM t UNION ALL SELECT kids[1], ping FROM t)': { h: '0802', y: {} },
+      'SELECT to_base64(k) AS h, k.id, k FROM t, unnest(kids) u(k)': { h: 'CAM=', id: 3, k: part(3) },
+      'SELECT hex(a) AS h, b FROM (SELECT unnest(items, recursive := true) FROM t)': { h: '0805', b: part(6) },
+      'SELECT hex(x) AS h, ping FROM (SELECT * RENAME (child AS x) FROM t)': { h: '0802', ping: {} },
+      "SELECT child AS x, hex(x) AS h FROM t o WHERE (o.child ->> 'id') = '2'": { x: part(2), h: '0802' },
+      "SELECT md5(child) AS h FROM (SELECT child ->> 'id' AS child FROM t)": { h: hash('md5', '2') },
+      'SELECT hex(child), upper(child) IS NULL FROM t': { 'hex(child)': '0802', '(upper(child) IS NULL)': false },
+    }))
+      await assertRow(sql, row)
+    const { key, row } = await resultOf('SELECT child AS key, child, child.id FROM t')
+    assert.deepEqual([key, row], ['\b\u0002', { child: part(2), id: 2 }])
+  })
+
+  await t.test('a selected part has the hint for JSON, also if the query takes its bytes', async () => {
+    const { hints } = await resultOf('SELECT child, kids, child::BLOB AS raw, hex(kids[1]) AS h, id::JSON AS doc FROM t')
+    assert.deepEqual(hints, { child: 'text', kids: 'map', 'kids.*': 'text', raw: 'base64', h: 'text', doc: null })
+  })
+
+  await t.test('if one name needs both forms, all expressions get the same, and the findings say which', async () => {
+    await assertRow("SELECT list_transform(kids, lambda k: hex(k)[1:2] || (k ->> 'id')) AS x FROM t", { x: ['7B3'] }, 'json')
+    await assertRow('SELECT list_transform(kids, lambda k: to_base64(k) || k::VARCHAR) AS x FROM t', { x: ['CAM=\\x08\\x03'] }, 'bytes')
+  })
+})
