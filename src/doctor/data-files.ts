@@ -174,7 +174,8 @@ async function verdictOf(check: FileCheck, table: CheckedTable, file: TableFile)
   }
 }
 
-async function verdictOfObject({ store, parquet }: FileCheck, key: string, bytes: number, options: VerifyOptions): Promise<Verdict> {
+async function verdictOfObject(check: FileCheck, key: string, bytes: number, options: VerifyOptions): Promise<Verdict> {
+  const { store, parquet } = check
   const end = await provingAbsence(store).getRange(key, Math.max(0, bytes - PARQUET_MAGIC.length), bytes + 1)
   if (end === null) return { how: 'is missing' }
   if (!PARQUET_MAGIC.equals(end)) return { how: `is not a Parquet file of the expected size (${bytes} bytes)` }
@@ -182,7 +183,11 @@ async function verdictOfObject({ store, parquet }: FileCheck, key: string, bytes
     const verified = await parquet.verify({ file: readerOf(store, key, bytes), ...options })
     return verified === true ? 'intact' : verified === false ? 'unchecked' : verified
   } catch (error) {
-    if (error instanceof ParquetWorkerError && error.kind === 'format') return { how: `is damaged: ${(error.cause as Error).message}` }
+    if (!(error instanceof ParquetWorkerError) || error.kind === 'closed') throw error
+    if (error.kind === 'format') return { how: `is damaged: ${(error.cause as Error).message}` }
+    // Another file has ended the thread.
+    if (error.cause instanceof ParquetWorkerError) return await verdictOfObject(check, key, bytes, options)
+    if (options.hasRecords === true && !options.isOwn) return { refusal: error.message }
     throw error
   }
 }

@@ -102,8 +102,11 @@ async function refusalOf(file: OpenFile, group: RowGroup): Promise<string | null
     return null
   } catch (error) {
     const isRefused = error instanceof UnsupportedColumnError || error instanceof ValueTooLongError
-    if (isRefused || (error instanceof ParquetFormatError && !isOwn && !isLibraryTrap(error))) return error.message
-    throw error
+    if (isRefused) return error.message
+    if (isOwn || !(error instanceof ParquetFormatError)) throw error
+    // The thread has to be replaced, but the file does not count as damaged.
+    if (isLibraryTrap(error)) throw error.cause
+    return error.message
   }
 }
 

@@ -6,6 +6,7 @@ import { checkpointKey, lastCheckpointKey } from '../../storage/delta/log-files.
 import { join } from '../../storage/parquet/format/footer.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { field, jobInProcess, struct, tableWith } from './in-process.ts'
+import { flipped, sampleFile } from '../storage/parquet/flipped-bits.ts'
 import { parquetOf } from './support.ts'
 
 const [FILES, GROUPS, ROWS] = [4, 2, 5000]
@@ -155,6 +156,18 @@ test('a damaged file is refused by its name', async t => {
     const view = await job.mount(await tableWith(fields, [{ parquet: damaged }]))
     await assert.rejects(job.select(`FROM ${view}`, 1), { kind: 'unsupported', message: /data file 0\.parquet cannot be read/ })
   }
+})
+
+test('a footer with a wrong checksum is refused', async t => {
+  const job = await jobInProcess(t)
+  const { file } = await sampleFile()
+  const countIn = async (parquet: Uint8Array) =>
+    job.select(`SELECT count(id) FROM ${await job.mount(await tableWith(fields, [{ parquet: Buffer.from(parquet) }]))}`, 1)
+  assert.ok(Number((await countIn(file)).rows[0]![0]) > 0)
+  await assert.rejects(
+    countIn(flipped(file, Buffer.from(file).lastIndexOf('\x18\x02id') + 2, 1)),
+    /0\.parquet cannot be read: .*wrong checksum/,
+  )
 })
 
 test('positions stay those of the file when row groups are skipped', async t => {
