@@ -78,7 +78,7 @@ export async function findLostFiles(
     else if (typeof verdict === 'object') {
       const message = `Consumers cannot read ${keyOf(table, file)}: ${verdict.refusal}.`
       const advice =
-        'If the file has changed, restore it from a copy. Otherwise rewrite or delete its rows with another Delta program. --repair does not remove it.'
+        'If the file has changed, restore it from a backup or an older object version. Otherwise rewrite or delete its rows with another Delta program. --repair does not remove it.'
       unchecked.push({ id: 'table.file', severity: 'error', subject, message, advice })
     }
     const message = `${file.path} could not be fully verified, because it has an absolute path, an unsupported compression codec or a row group that is too large.`

@@ -37,48 +37,24 @@ export const storeAdvice: Readonly<Record<BucketScheme, StoreAdvice>> = {
   },
 }
 
-/** Both texts lack the full stop. */
-export interface EndpointRemedy {
-  /** For a finding. */
-  readonly advice: string
-  /** For the `msg` of a failed start, which scripts match and which therefore keeps its wording. */
-  readonly logged: string
-}
-
-/** Returns the remedy if the error shows what is wrong with the address or the certificate of a bucket's server. */
-export function endpointRemedy(error: StoreError, scheme: BucketScheme): EndpointRemedy | null {
+/** Returns the remedy, without a full stop, if the error shows what is wrong with the address or the certificate of a bucket's server. */
+export function endpointRemedy(error: StoreError, scheme: BucketScheme): string | null {
   const endpoint = scheme === 's3' ? 'AWS_ENDPOINT_URL' : 'the endpoint'
   const code = codeOf(error)
   if (/SELF_SIGNED_CERT|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)/.test(code)) {
     const variable = scheme === 's3' ? 'AWS_CA_BUNDLE' : 'NODE_EXTRA_CA_CERTS'
-    return {
-      advice: `If the store's certificate is signed by a private certificate authority (CA), set ${variable} to the PEM file of that CA (store.ca in the Helm chart)`,
-      logged: `If a private authority has signed its certificate, set ${variable} to the PEM file of that authority (store.ca in the Helm chart)`,
-    }
+    return `If the store's certificate is signed by a private certificate authority (CA), set ${variable} to the PEM file of that CA (store.ca in the Helm chart)`
   }
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
-    return {
-      advice: `Set ${endpoint} to a host name that the store's certificate covers, without the bucket name`,
-      logged: `Put a host name of its certificate into ${endpoint}, without the bucket`,
-    }
-  if (/^CERT_(HAS_EXPIRED|NOT_YET_VALID)/.test(code))
-    return {
-      advice: "Renew the store's certificate, or correct this machine's clock",
-      logged: 'Renew its certificate, or correct the clock of this machine',
-    }
+    return `Set ${endpoint} to a host name that the store's certificate covers, without the bucket name`
+  if (/^CERT_(HAS_EXPIRED|NOT_YET_VALID)/.test(code)) return "Renew the store's certificate, or correct this machine's clock"
   if (
     /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/.test(code) ||
     (code === 'EPROTO' && /wrong version|length too long/.test(error.message))
   )
-    return {
-      advice: `This port does not use TLS: use http:// in ${endpoint}`,
-      logged: `This port has no TLS: begin ${endpoint} with http://`,
-    }
+    return `This port does not use TLS: use http:// in ${endpoint}`
   if (scheme === 's3' && error.message.includes('SignatureDoesNotMatch'))
-    return {
-      advice: `Check ${storeAdvice.s3.credentials}. A proxy in front of the store must forward the path and the Host header unchanged`,
-      logged: `Check ${storeAdvice.s3.credentials}. A proxy before the store must pass on the path and the header Host unchanged`,
-    }
+    return `Check ${storeAdvice.s3.credentials}. A proxy in front of the store must forward the path and the Host header unchanged`
 
   // A store is opened with a listing, so a missing key cannot be the real cause.
   const opening = findCause(error, OpenError)
@@ -88,16 +64,10 @@ export function endpointRemedy(error: StoreError, scheme: BucketScheme): Endpoin
   const isRefused = response !== null && [301, 302, 307, 308, 400].includes(response.status)
   const isClosed = findCause(error, ClosedError) !== null || /^(ECONNRESET|EPIPE)$/.test(code)
   if (opening.endpoint.startsWith('http://') && (isRefused || isClosed))
-    return {
-      advice: `If this port uses TLS, use https:// in ${endpoint}. Otherwise check that it is the store's port`,
-      logged: `If this port has TLS, begin ${endpoint} with https://. Otherwise check that it is the port of the store`,
-    }
+    return `If this port uses TLS, use https:// in ${endpoint}. Otherwise check that it is the store's port`
   const isWrongPlace = response !== null || ['invalid', 'missing-bucket'].includes(error.kind)
   if (scheme === 's3' && isWrongPlace && (opening.hasPath || error.message.includes('NoSuchKey')))
-    return {
-      advice: `Remove the bucket name and any path from ${endpoint}: the bucket belongs only in s3://bucket/prefix`,
-      logged: `Leave the bucket and any path out of ${endpoint}: the bucket belongs only in s3://bucket/prefix`,
-    }
+    return `Remove the bucket name and any path from ${endpoint}: the bucket belongs only in s3://bucket/prefix`
   return null
 }
 

@@ -98,7 +98,7 @@ export const SIZE_ADVICE =
 
 function remedy(error: StoreError, scheme: BucketScheme | null, step: StoreCheckStep | undefined): string {
   const exact = scheme === null ? null : endpointRemedy(error, scheme)
-  if (exact !== null) return `${exact.advice}.`
+  if (exact !== null) return `${exact}.`
   switch (error.kind) {
     case 'denied': {
       if (scheme === null) return 'Check the owner and the permissions of the directory.'

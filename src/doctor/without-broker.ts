@@ -98,7 +98,7 @@ async function checkContent(store: ObjectStore, env: Env, onProgress: (text: str
       },
     ]
   }
-  const message = `The metadata journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
+  const message = `The journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
   const own = [...storedTopics(state)].filter(topic => !isAttached(topic))
   return [ok(id, subject, message), ...(await checkSchemas(store, env, withRepair)), ...(await checkLogs(own, store, env, onProgress))]
 }

@@ -144,10 +144,10 @@ export function brokerSource({ store, clock, troubles, state, unserved, started 
       if (silent !== null) return silent
       const { refusal } = store
       if (refusal !== null && engine.env.clock.monotonic() - refusal.sinceMs > STORE_SILENT_MS)
-        return `the object store takes no writes: ${refusal.error.message}`
-      if (engine.oldestInflightMs > LANE_STUCK_MS) return 'the object store does not take writes'
+        return `the object store is rejecting writes: ${refusal.error.message}`
+      if (engine.oldestInflightMs > LANE_STUCK_MS) return 'writes to the object store are not completing'
       if (started.member?.isCutOff === true) return 'cut off from the object store: other brokers may have taken over'
-      if (started.member?.isWithdrawn === true) return 'cut off from other brokers: it joins again when the network has healed'
+      if (started.member?.isWithdrawn === true) return 'cut off from other brokers: it will rejoin when the network recovers'
       if (started.member?.isAwaited === true) return 'no other broker has reached this one at its advertised address yet'
       return null
     },

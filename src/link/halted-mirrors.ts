@@ -11,7 +11,7 @@ import type { LinkedTopic } from './mirror-changes.ts'
 export function haltOf(topic: string, mirror: Mirror, { paused }: Pick<LinkRecord, 'paused'>): string | null {
   const { link, state, reason = '' } = mirror
   if (state === 'stopped') return `${reason}. ${remedyFor(topic, mirror)}`
-  return paused && state !== 'promoted' ? `the link is paused, and copies nothing. To go on: bayou link resume ${link}` : null
+  return paused && state !== 'promoted' ? `the link is paused, so nothing is copied. To resume: bayou link resume ${link}` : null
 }
 
 /**
@@ -22,7 +22,7 @@ export function doubtOf(topic: string, mirror: Mirror): string | null {
   const { link, state, reason } = mirror
   if (state !== 'copying' || reason === undefined) return null
   const isMendable = isOvertaken(mirror) || causeOf(mirror) === 'uncompared'
-  return `${reason}. ${isMendable ? `To copy it anew: bayou topics delete ${topic}. ` : ''}To accept that: bayou link restart ${link} ${topic}`
+  return `${reason}. ${isMendable ? `To copy it again from the start: bayou topics delete ${topic}. ` : ''}To accept the difference: bayou link restart ${link} ${topic}`
 }
 
 export function isOvertaken(mirror: Mirror): boolean {
@@ -39,9 +39,9 @@ export function mirrorWarnings(topic: TopicRecord, state: JournalState, table: T
   return [
     haltedMirrorWarning(topic, state) ?? lackOf(topic, table?.txns),
     topic.mirror.hasTransactions === true &&
-      `The mirror ${topic.name} may have only a part of the newest transactions of its source, because each partition is copied by itself.`,
+      `The mirror ${topic.name} may contain only part of the latest transactions of its source, because partitions are copied independently.`,
     appended > 0 &&
-      `Another program has appended ${appended} ${appended === 1 ? 'row' : 'rows'} to the mirror ${topic.name}. Its source and its consumers lack such rows, until the promotion makes records of them here.`,
+      `Another program has appended ${appended} ${appended === 1 ? 'row' : 'rows'} to the mirror ${topic.name}. These rows are not in the source, and consumers receive them only after the mirror is promoted.`,
   ].filter(warning => typeof warning === 'string')
 }
 
@@ -50,7 +50,7 @@ export function haltedMirrorWarning(topic: TopicRecord, { links }: JournalState)
   if (!isMirror(topic)) return null
   const { name, mirror } = topic
   const halt = haltOf(name, mirror, links.get(mirror.link) ?? { paused: false })
-  if (halt !== null) return `The mirror ${name} may lack records of its source: ${halt}`
+  if (halt !== null) return `The mirror ${name} may be missing records from its source: ${halt}`
   const doubt = doubtOf(name, mirror)
   return doubt === null ? null : `The mirror ${name} may differ from its source: ${doubt}`
 }
@@ -62,7 +62,7 @@ export function haltedMirrorWarning(topic: TopicRecord, { links }: JournalState)
 function lackOf({ id, name, mirror }: LinkedTopic, txns: ReadonlyMap<string, number> | undefined): string | null {
   const copiedEnd = (partition: number): number => Math.max(txns?.get(flushAppId(id, partition)) ?? 0, mirror.skipBelow[partition] ?? 0)
   if (mirror.history?.some((end, partition) => copiedEnd(partition) < end) !== true) return null
-  return `The mirror ${name} lacks records of its source, because its first copy has not ended. See bayou link status ${mirror.link}`
+  return `The mirror ${name} is missing records from its source, because its initial copy has not finished. See bayou link status ${mirror.link}`
 }
 
 /** Whether the source has other records at the offsets of a mirror. */
@@ -74,8 +74,8 @@ function remedyFor(topic: string, mirror: Mirror): string {
   const { link } = mirror
   const restart = `bayou link restart ${link} ${topic}`
   if (hasDiverged(mirror))
-    return `To copy it anew: bayou topics delete ${topic}. To keep it as it is: bayou link promote ${link} ${topic} --force`
+    return `To copy it again from the start: bayou topics delete ${topic}. To keep it as it is: bayou link promote ${link} ${topic} --force`
   if (causeOf(mirror) === 'schema-conflict')
-    return `To go on without schemas: bayou link alter ${link} --schema-registry '', then ${restart}`
-  return `To go on without these records: ${restart} --skip-lost`
+    return `To continue without schemas: bayou link alter ${link} --schema-registry '', then ${restart}`
+  return `To continue without these records: ${restart} --skip-lost`
 }

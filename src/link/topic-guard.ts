@@ -78,5 +78,5 @@ export function twinTopics({ link, journal }: LinkContext, { topics }: SourceMet
 }
 
 export function linkOrExclude(link: string, topic: string): string {
-  return `Add it to the topics of the link with bayou link alter ${link} --topics, or add !${topic} there to have a separate topic here.`
+  return `Add it to the link's topics with bayou link alter ${link} --topics, or add !${topic} to that list to allow a separate local topic.`
 }

@@ -58,7 +58,7 @@ function sentence(message: string): string {
 
 function bucketRemedies(scheme: BucketScheme, error: StoreError): Partial<Record<StoreError['kind'], string>> {
   const exact = endpointRemedy(error, scheme)
-  if (exact !== null) return { [error.kind]: `. ${exact.logged}` }
+  if (exact !== null) return { [error.kind]: `. ${exact}` }
   const { credentials, address } = storeAdvice[scheme]
   return {
     denied: `. Check ${credentials} and what they may do in the bucket`,

@@ -92,25 +92,14 @@ describe('a wrong endpoint', { concurrency: true, skip: unless(findMinio() !== n
       )
   })
 
-  const needsTls = [/begin AWS_ENDPOINT_URL with https:/, /use https:\/\/ in AWS_ENDPOINT_URL/] as const
-  const hasPath = [
-    /Leave the bucket and any path out of AWS_ENDPOINT_URL/,
-    /Remove the bucket name and any path from AWS_ENDPOINT_URL/,
-  ] as const
-  for (const [what, endpoint, variables, remedy, advice = remedy] of [
+  for (const [what, endpoint, variables, remedy] of [
     ['a private authority', 'https://127.0.0.1:TLS', {}, /set AWS_CA_BUNDLE to the PEM file/],
-    ['an expired certificate', 'https://127.0.0.1:EXPIRED', trusting, /Renew its certificate/, /Renew the store's certificate/],
-    ['http:// to a port with TLS', 'http://127.0.0.1:TLS', {}, ...needsTls],
-    ['http:// to a port with TLS that only closes', 'http://127.0.0.1:CLOSING', {}, ...needsTls],
-    [
-      'https:// to a port without TLS',
-      'https://127.0.0.1:PLAIN',
-      {},
-      /begin AWS_ENDPOINT_URL with http:/,
-      /use http:\/\/ in AWS_ENDPOINT_URL/,
-    ],
-    ['the bucket in the path', 'http://127.0.0.1:PLAIN/lake', {}, ...hasPath],
-    ['another path', 'https://127.0.0.1:TLS/browser/lake', trusting, ...hasPath],
+    ['an expired certificate', 'https://127.0.0.1:EXPIRED', trusting, /Renew the store's certificate/],
+    ['http:// to a port with TLS', 'http://127.0.0.1:TLS', {}, /use https:\/\/ in AWS_ENDPOINT_URL/],
+    ['http:// to a port with TLS that only closes', 'http://127.0.0.1:CLOSING', {}, /use https:\/\/ in AWS_ENDPOINT_URL/],
+    ['https:// to a port without TLS', 'https://127.0.0.1:PLAIN', {}, /use http:\/\/ in AWS_ENDPOINT_URL/],
+    ['the bucket in the path', 'http://127.0.0.1:PLAIN/lake', {}, /Remove the bucket name and any path from AWS_ENDPOINT_URL/],
+    ['another path', 'https://127.0.0.1:TLS/browser/lake', trusting, /Remove the bucket name and any path from AWS_ENDPOINT_URL/],
     ['a proxy that changes Host', 'http://127.0.0.1:PROXY', {}, /AWS_SECRET_ACCESS_KEY.*proxy.*Host/],
   ] as const) {
     test(what, () =>
@@ -119,7 +108,7 @@ describe('a wrong endpoint', { concurrency: true, skip: unless(findMinio() !== n
           explain(error, { ...defaultConfig(), store: 's3://lake/dev' }, name => name)!,
           remedy,
         )
-        assert.match(storeFailure(error, 's3://lake/dev').advice!, advice, error.message)
+        assert.match(storeFailure(error, 's3://lake/dev').advice!, remedy, error.message)
         return true
       }),
     )

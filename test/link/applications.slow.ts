@@ -31,7 +31,7 @@ describe('a link', () => {
     assert.match(await target.ok(`link check ${settings}`), lacks)
     assert.match(await target.ok(`link check ${settings} --applications billing`), /^billing +streams +ready to move/m)
     assert.match(await target.ok(`link create prod ${settings}`), lacks)
-    await fails(target.run('link promote prod --all'), 1, /would part the application billing.*\n.*link alter prod --applications billing/)
+    await fails(target.run('link promote prod --all'), 1, /would split the application billing.*\n.*link alter prod --applications billing/)
     await fails(target.run('link alter prod --applications absent'), 1, /the source has no application absent/)
     assert.match(await target.ok('link alter prod --applications billing'), /^billing +streams +ready to move/m)
     await target.ok('link pause prod')
@@ -114,11 +114,12 @@ describe('a link', () => {
     assert.match(await target.ok(`link check ${settings}`), /up to 1 rows below the log start.*current-state table here lacks/s)
     await target.ok(`link create standby ${settings} --max-bytes-per-second 1024`)
     const warnings = async () => (await target.run(['sql', 'SELECT count(*) FROM archive'])).error
-    const lacks = /the table of the source has up to 1 rows below the log start.*To accept that: bayou link restart standby archive/s
+    const lacks =
+      /the table of the source has up to 1 rows below the log start.*To accept the difference: bayou link restart standby archive/s
     const { code, error } = await target.run('link status standby')
     assert.deepEqual([code, lacks.test(error), lacks.test(await warnings())], [1, true, true])
     await target.ok('link restart standby archive')
-    assert.match(await warnings(), /its first copy has not ended/)
+    assert.match(await warnings(), /its initial copy has not finished/)
     await target.ok('link alter standby --max-bytes-per-second 0')
     await target.caughtUp(source, 'archive')
     assert.doesNotMatch(await warnings(), /mirror/)

@@ -285,18 +285,18 @@ describe(`a link to Kafka ${kafkaVersion}`, { concurrency: true }, () => {
       ` username="reader" password="${password}";`,
     ]
     const trust = (file: string) => [`ssl.truststore.location=${file}`, `ssl.truststore.password=${secret}`]
-    await fails(create('bad', ports.sasl), 1, /127.0.0.1:\d+ does not answer.*security.protocol has SSL exactly if/)
-    await fails(create('bad', ports.sasl, ...login('pass word')), 1, /signed by an authority in ssl.truststore.location/)
+    await fails(create('bad', ports.sasl), 1, /127.0.0.1:\d+ does not answer.*security.protocol matches whether/)
+    await fails(create('bad', ports.sasl, ...login('pass word')), 1, /signed by a CA in ssl.truststore.location/)
     await fails(
       create('bad', ports.sasl, ...login('wrong'), ...trust('trust.p12')),
       1,
       /does not accept the user reader with this password/,
     )
-    await fails(create('bad', ports.sasl, 'security.protocol=SSL', ...trust('own.pem')), 1, /If the port has SASL, set security.protocol/)
+    await fails(create('bad', ports.sasl, 'security.protocol=SSL', ...trust('own.pem')), 1, /If the port uses SASL, set security.protocol/)
     await fails(
       create('bad', ports.tls, 'security.protocol=SSL', ...trust('trust.jks')),
       1,
-      /set ssl.keystore.location|If the port has SASL|has SSL exactly/,
+      /set ssl.keystore.location|If the port uses SASL|matches whether/,
     )
 
     await writeFile(join(folder, 'password'), 'pass word\n')

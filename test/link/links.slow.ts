@@ -25,7 +25,7 @@ describe('a link to another Bayou', { concurrency: 5 }, () => {
     await fails(create(`127.0.0.1:${sources.brokers[0]!.addresses.http!.port}`), 1, /Check that this is a Kafka port/)
     await fails(create(source.address, '--command-config', 'absent.properties'), 1, /the broker has no file .*absent.properties/)
     await fails(create(source.address, '--command-config', '../client.properties'), 2, /put it in their link.config.dir/)
-    await fails(create(source.address, '--groups', '*'), 2, /\* is no regular expression/)
+    await fails(create(source.address, '--groups', '*'), 2, /\* is not a valid regular expression/)
     await fails(target.run('link create bad --topics x'), 2, /requires --bootstrap, and either --topics/)
     await fails(target.run('link status bad'), 1, /there is no link bad/)
     const garbage = createServer(socket => void socket.on('error', () => {}).end(Buffer.from([0, 0, 0, 5, 0, 0, 0, 0, 9]))).listen(
@@ -77,9 +77,9 @@ describe('a link to another Bayou', { concurrency: 5 }, () => {
     await target.create('taken')
     await Promise.all([source.create('taken'), source.create('taken.not')])
     const { error } = await target.run(`link create taken --bootstrap ${source.address} --topics taken.*,!.*\\.not`)
-    assert.match(error, /a topic taken exists here, and is no mirror/)
+    assert.match(error, /a local topic taken already exists and is not a mirror/)
     assert.equal((await target.run('link status taken')).code, 1)
-    assert.match((await target.run('doctor')).out, /A topic taken exists here/)
+    assert.match((await target.run('doctor')).out, /A local topic taken already exists/)
     await target.ok('link alter taken --topics taken\\.not')
     assert.deepEqual(
       (await target.status('taken')).mirrors.map(({ name, state }) => [name, state]),

@@ -95,7 +95,7 @@ describe('the schemas of a link', { concurrency: 3 }, () => {
     const unheard = await from.registry.register('last', '"long"')
     await to.side.ok('link promote prod --all --force')
     assert.ok((await to.registry.register('own', '"int"')).id > unheard.id + 1000)
-    await fails(to.side.run('link delete prod'), 1, /schemas are not copied: .*status 503.*\nWith --force/)
+    await fails(to.side.run('link delete prod'), 1, /schemas are not copied: .*status 503.*\nUse --force/)
     proxy.rule = () => undefined
     await eventually('the deletion', async () => (await to.side.run('link delete prod')).code === 0)
     assert.equal((await to.registry.ok(`GET /schemas/ids/${unheard.id}`)).schema, '"long"')

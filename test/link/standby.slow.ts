@@ -148,7 +148,7 @@ pairTest('SQL and a forced promotion say that a mirror may have a part of a tran
   await kafka.end(producer, true)
   for (const topic of ['plain', 'paid']) for (const partition of [0, 1]) await target.values(topic, partition)
   assert.equal(await target.warnings('plain'), '')
-  assert.match(await target.warnings('paid'), /^The mirror paid may have only a part of the newest transactions[^\n]*$/)
+  assert.match(await target.warnings('paid'), /^The mirror paid may contain only part of the latest transactions[^\n]*$/)
   await source.cluster.end()
   const { topics } = await target.call('POST', '/links/old/promote', { topics: ['plain', 'paid'], force: true })
   assert.deepEqual(

@@ -44,7 +44,7 @@ function withOtherBroker(status: string) {
 
 test('the doctor excuses a stop and the first minute of a start, and nothing else', async () => {
   const { isRestart, pass } = withOtherBroker('serving')
-  const reasons = [undefined, 'recovering', 'stopping', 'the object store does not take writes']
+  const reasons = [undefined, 'recovering', 'stopping', 'writes to the object store are not completing']
   assert.deepEqual(reasons.map(isRestart), [true, true, true, false])
   await pass(60)
   assert.deepEqual(reasons.map(isRestart), [false, false, true, false])

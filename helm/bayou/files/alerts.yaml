@@ -261,7 +261,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Records may expire before a consumer group has read them.
+          summary: Records are about to expire before a consumer group has read them.
           description: 'The oldest record that group {{ $labels.group }} has not consumed has reached {{ $value | humanizePercentage }} of the retention time of {{ $labels.topic }}. Raise retention.ms, and run bayou groups describe for the cause.'
 
       # The aggregation keeps the alert firing when the coordinator moves. Each broker reports a part of the group "(other)", so those are summed.

@@ -72,7 +72,7 @@ export async function withApplications(
     )
   }
   if (absent !== undefined) {
-    const message = `the source has no application ${absent} whose topics are known, or the user of the link lacks DESCRIBE on its group`
+    const message = `the source has no application ${absent} whose topics are known, or the link's user lacks DESCRIBE on its group`
     throw new ApiError(404, 'NO_SUCH_APPLICATION', message, "bayou link check --topics '.*' lists the applications.")
   }
   const added = applications.flatMap(one => one.topics)
@@ -123,8 +123,8 @@ export function partedApplication(
   }
   for (const { name, topics } of applications.filter(one => one.topics.some(topic => promoted.has(topic)))) {
     const [missing, left] = [topics.filter(topic => !isLinked(state, topic)), topics.filter(isLeft)]
-    const parts = `the promotion would part the application ${name}, which also has`
-    const otherwise = `If it does not move, add !${name} to the link's --groups. --force promotes all the same.`
+    const parts = `the promotion would split the application ${name}, which also has`
+    const otherwise = `If it does not move, add !${name} to the link's --groups. Use --force to promote anyway.`
     if (missing.length > 0)
       return {
         message: `${parts} ${namesText(missing)} at the source`,

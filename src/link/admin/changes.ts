@@ -28,7 +28,8 @@ export async function createLink(context: AdminContext, input: Checked<'POST /li
   const { env, journal, log } = context
   const { name, bootstrap, commandConfig, maxBytesPerSecond, forward } = input
   const admit = (state: JournalState): void => {
-    if (state.links.has(name)) throw new ApiError(409, 'LINK_ALREADY_EXISTS', `the link ${name} exists`, 'bayou link alter changes it.')
+    if (state.links.has(name))
+      throw new ApiError(409, 'LINK_ALREADY_EXISTS', `the link ${name} already exists`, 'Use bayou link alter to change it.')
     if (state.links.size >= LINKS_MAX) throw new ApiError(403, 'POLICY_VIOLATION', `a cluster has at most ${LINKS_MAX} links`)
     const behind = brokersBelow(state, linksLevel)
     if (behind.length > 0)
@@ -138,7 +139,7 @@ async function requireSchemas(context: AdminContext, name: string): Promise<void
       409,
       'LINK_LACKS_SCHEMAS',
       problem ?? `the link ${name} has not copied all schemas yet`,
-      'With --force, it is deleted all the same.',
+      'Use --force to delete it anyway.',
     )
 }
 
@@ -151,7 +152,12 @@ export function checkPatterns({
 }): void {
   const invalid = invalidPattern(topics) ?? invalidPattern(groups)
   if (invalid !== undefined)
-    throw new ApiError(400, 'INVALID_INPUT', `${invalid} is no regular expression`, 'All names are .*, and those of a prefix orders.*')
+    throw new ApiError(
+      400,
+      'INVALID_INPUT',
+      `${invalid} is not a valid regular expression`,
+      'Use .* to match all names, or orders.* to match a prefix.',
+    )
 }
 
 /**
@@ -161,7 +167,12 @@ export async function clusterAt(context: AdminContext, settings: SourceSettings)
   const ids = new Set<string>()
   for (const { brokerId, probe } of await context.probe(settings)) {
     if (probe === null)
-      throw new ApiError(503, 'BROKER_NOT_AVAILABLE', `broker ${brokerId} has not said in time whether it reaches the source`, 'Try again.')
+      throw new ApiError(
+        503,
+        'BROKER_NOT_AVAILABLE',
+        `broker ${brokerId} did not report in time whether it can reach the source`,
+        'Try again.',
+      )
     if ('problem' in probe) throw new ApiError(502, 'SOURCE_UNUSABLE', `broker ${brokerId} cannot use the source: ${probe.problem}`)
     ids.add(probe.clusterId)
   }

@@ -83,7 +83,7 @@ async function checked(
       source,
       topics.map(({ name }) => name),
       config,
-      (topic, setting) => note(topic, 'warning', `${setting} is not copied, since it is not valid here`),
+      (topic, setting) => note(topic, 'warning', `${setting} is not copied, because it is not valid in this cluster`),
     ),
     source.offsets(topics, 'start'),
     source.offsets(topics, 'end'),
@@ -95,7 +95,11 @@ async function checked(
   for (const { name, missing } of applications.filter(one => one.missing.length > 0))
     note(null, 'warning', `the application ${name} cannot move without ${namesText(missing)}: add --applications ${name}`)
   for (const { name } of all.filter(one => one.topics.length === 0))
-    note(null, 'warning', `the topics of the Connect cluster ${name} are not recognised by their names: see that all three are linked`)
+    note(
+      null,
+      'warning',
+      `the topics of the Connect cluster ${name} are not recognised by their names: make sure that all three are linked`,
+    )
   for (const [name, problem] of absentTopics(input.topics, metadata)) note(name, 'error', problem)
   const listed = topics.map(({ name, partitions, allowed }) => {
     const [own, start, end] = [configs.get(name)!, starts.get(name)!, ends.get(name)!]
@@ -103,7 +107,7 @@ async function checked(
     if (failure !== undefined) note(name, 'error', failure.message)
     if (topicByName(journal.state, name) !== null) note(name, 'error', 'a topic of this name exists here, so it is not copied')
     if (input.forward && allowed !== null && (allowed & (1 << operations.WRITE)) === 0)
-      note(name, 'warning', 'the user of the link lacks WRITE on it, so producers cannot be passed on')
+      note(name, 'warning', "the link's user lacks WRITE on it, so produce requests cannot be forwarded")
     if (!(own instanceof SourceError) && Array.isArray(start)) for (const gap of gapsOf(own, start)) note(name, 'warning', gap)
     const offsets = Array.isArray(start) && Array.isArray(end) ? end.reduce((sum, offset, i) => sum + offset - start[i]!, 0) : null
     return { name, partitions: partitions.length, offsets, bytes: sizes?.get(name) ?? null }
@@ -112,7 +116,7 @@ async function checked(
   const room = config['broker.partitions.max'] - journal.state.partitionCount
   const partitions = listed.reduce((sum, topic) => sum + topic.partitions, 0)
   const general = [
-    topics.length === 0 && 'no topic fits the patterns, or the user of the link lacks DESCRIBE on them',
+    topics.length === 0 && "no topic matches the patterns, or the link's user lacks DESCRIBE on them",
     partitions > room && `the topics have ${partitions} partitions, and broker.partitions.max leaves ${room}`,
   ]
   for (const message of general) if (message !== false) note(null, 'error', message)
@@ -170,7 +174,7 @@ async function noteHiddenGroups(source: Source, patterns: string, note: Note): P
   for (const name of names.length === patternsIn(patterns).length ? names : [ANY_GROUP]) {
     if (await mayDescribe(source, name)) continue
     const which = name === ANY_GROUP ? 'some groups or all, which' : `the group ${name}, which`
-    note(null, 'warning', `the user of the link lacks DESCRIBE on ${which} would begin here without offsets`)
+    note(null, 'warning', `the link's user lacks DESCRIBE on ${which} would start here without offsets`)
   }
 }
 

@@ -128,10 +128,7 @@ class Promotion {
     await this.#copied(await endsAtSource(this.#source, this.#topics), PREPARE_MS)
     const lastWrites = new Map([...this.#reports].map(([id, partitions]) => [id, partitions.map(({ lastWriteAt }) => lastWriteAt)]))
     await this.#until(2 * QUIET_MS, ({ id, name: topic }, { partition, lastWriteAt, quietMs }) => {
-      const written = refusal(
-        `producers still write to ${topic} at the source`,
-        `Give them the address of this cluster, or stop them. ${FORCE}`,
-      )
+      const written = refusal(`producers still write to ${topic} at the source`, `Point them at this cluster, or stop them. ${FORCE}`)
       if (lastWriteAt !== lastWrites.get(id)?.[partition] && lastWriteAt !== null && quietMs < QUIET_MS) throw written
       return quietMs < QUIET_MS ? written : null
     })
@@ -225,7 +222,7 @@ class Promotion {
     await this.#until(timeoutMs, ({ id, name, partitions, mirror }, { partition, end, sourceStable, problem }) => {
       const wanted = ends.get(id)
       if (wanted === undefined || (this.#force && (mirror.state === 'stopped' || this.#link.paused))) return null
-      if (wanted.length !== partitions) return refusal(`the mirror ${name} has another number of partitions than its source`, 'Try again.')
+      if (wanted.length !== partitions) return refusal(`the mirror ${name} and its source have different partition counts`, 'Try again.')
       const behind = wanted[partition]! - end
       if (problem !== null) return refusal(`the mirror ${name} is not copied: ${problem}`, FORCE)
       if (behind <= 0) return null

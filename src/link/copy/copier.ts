@@ -225,7 +225,7 @@ export class Copier implements FetcherOwner {
     const sourceId = record.mirror?.sourceId
     const place = found?.partitions[partition.log.partition]
     if (found === undefined || found.errorCode === KafkaError.UNKNOWN_TOPIC_OR_PARTITION)
-      this.failed(partition, `the source has no topic ${name} any more`)
+      this.failed(partition, `the topic ${name} no longer exists at the source`)
     else if (found.errorCode !== KafkaError.NONE) this.failed(partition, refusalText(found.errorCode, 'DESCRIBE', `the topic ${name}`))
     else if (sourceId !== undefined && (found.id ?? sourceId) !== sourceId)
       this.stop(partition, 'diverged', `the topic was deleted and made again at the source: its id is ${found.id}, and was ${sourceId}`)

@@ -160,7 +160,8 @@ export class Fetcher {
     }
     if (isOffset(highWatermark) && isOffset(lastStableOffset)) MirrorEnds.of(log).heard(highWatermark, lastStableOffset)
     if (preferredReadReplica >= 0 && preferredReadReplica !== this.#brokerId) {
-      if (isAtFollower(stretch)) return this.#owner.failed(partition, `broker ${this.#brokerId} of the source sends the link on to another`)
+      if (isAtFollower(stretch))
+        return this.#owner.failed(partition, `broker ${this.#brokerId} of the source redirected the link to another broker`)
       return this.#owner.redirect(stretch, preferredReadReplica)
     }
     const records = answer.records?.[0] ?? NO_RECORDS
@@ -202,7 +203,7 @@ export class Fetcher {
       engine.appends.isOpen || (await new Promise<boolean>(resolve => engine.appends.wait(ROOM_WAIT_MS, scope.signal, resolve)))
     if (!this.#isCurrent(stretch)) return
     if (!hasRoom || engine.isStuck(log.shardId))
-      return this.#owner.failed(partition, 'the store or the table of the topic takes no records')
+      return this.#owner.failed(partition, "the object store or the topic's table is not accepting records")
     await copyFetched(log, fetched, {
       producerIdBase: link().producerIdBase,
       memory,

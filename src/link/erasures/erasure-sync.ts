@@ -50,8 +50,8 @@ export class ErasureSync {
         if (scope.isClosed) return
         if (this.problem === null) log.warn({ err: error }, 'a link cannot repeat the erasures of its source, and tries again')
         // Only a SourceError is shown: the message of any other error may quote a record.
-        const reason = error instanceof SourceError ? error.message : 'the log of the first coordinator has the reason'
-        this.problem = `the erasures of the source are not repeated: ${reason}`
+        const reason = error instanceof SourceError ? error.message : "see the first coordinator's log for the reason"
+        this.problem = `the source's erasures are not being applied to the mirrors: ${reason}`
       }
     })
   }

@@ -147,12 +147,12 @@ export class SourceConnection implements Requests {
   }
 
   #hintFor(code: string): string {
-    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return '. Use a name that its certificate has'
-    if (/ALERT_(CERTIFICATE|BAD_CERT|UNKNOWN_CA)/.test(code)) return '. It wants a certificate that it trusts: set ssl.keystore.location'
-    if (/CERT|VERIFY|SIGNATURE/.test(code)) return '. Its certificate must be valid, and signed by an authority in ssl.truststore.location'
+    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return '. Use a host name that its certificate covers'
+    if (/ALERT_(CERTIFICATE|BAD_CERT|UNKNOWN_CA)/.test(code)) return '. It requires a trusted client certificate: set ssl.keystore.location'
+    if (/CERT|VERIFY|SIGNATURE/.test(code)) return '. Its certificate must be valid, and signed by a CA in ssl.truststore.location'
     if (!/^(ECONNRESET|EPIPE|EPROTO|ERR_SSL)/.test(code) || this.#answers > (this.#security.sasl === null ? 1 : 0)) return ''
     return this.#answers === 0
-      ? '. Check that this is a Kafka port, and that security.protocol has SSL exactly if the port has TLS'
-      : '. If the port has SASL, set security.protocol and sasl.jaas.config in the file of --command-config'
+      ? '. Check that this is a Kafka port, and that security.protocol matches whether the port uses TLS'
+      : '. If the port uses SASL, set security.protocol and sasl.jaas.config in the --command-config file'
   }
 }

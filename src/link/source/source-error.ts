@@ -21,6 +21,6 @@ export function refusalText(errorCode: number, right: string, subject: string): 
     errorCode === KafkaError.GROUP_AUTHORIZATION_FAILED ||
     errorCode === KafkaError.CLUSTER_AUTHORIZATION_FAILED
   return isDenied
-    ? `the user of the link lacks ${right} on ${subject} at the source`
-    : `the source answers ${errorName(errorCode)} for ${subject}`
+    ? `the link's user lacks ${right} on ${subject} at the source`
+    : `the source returned ${errorName(errorCode)} for ${subject}`
 }

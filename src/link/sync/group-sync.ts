@@ -82,7 +82,7 @@ export class GroupSync {
     if (problems.length === 0) problems.push(...(await this.#followDeletions(question)))
     for (const name of this.#denied) {
       if (matches(name) && !(await mayDescribe(source, name)))
-        return `the user of the link lacks DESCRIBE on the group ${name} at the source, so it has begun here without its offsets: grant that, or take it out of the link's groups`
+        return `the link's user lacks DESCRIBE on the group ${name} at the source, so the group started here without its offsets: grant the permission, or remove the group from the link's groups`
       this.#denied.delete(name)
     }
     return problems[0] ?? null

@@ -109,7 +109,7 @@ export function absentTopics(patterns: string, { topics }: SourceMetadata): [nam
   return plainNamesIn(patterns)
     .filter(name => !topics.has(name))
     .filter(matcherOf(patterns))
-    .map(name => [name, `the source has no topic ${name}, or the user of the link lacks DESCRIBE on it`])
+    .map(name => [name, `the source has no topic ${name}, or the link's user lacks DESCRIBE on it`])
 }
 
 /** The topics that should become mirrors. Those that cannot are added to `problems`. */
@@ -124,7 +124,10 @@ function newTopics({ link, topics }: LinkContext, metadata: SourceMetadata, prob
     const here = topics.byName(name)
     if (!isWanted(name) || here?.mirror?.link === linkName) return false
     if (here !== null)
-      problems.set(name, `a topic ${name} exists here, and is no mirror of this link: delete it, or take it out of the link's topics`)
+      problems.set(
+        name,
+        `a local topic ${name} already exists and is not a mirror of this link: delete it, or remove it from the link's topics`,
+      )
     else if (errorCode !== KafkaError.NONE) problems.set(name, refusalText(errorCode, 'DESCRIBE', `the topic ${name}`))
     return !problems.has(name) && partitions.length > 0
   })
