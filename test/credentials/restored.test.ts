@@ -23,7 +23,7 @@ async function stepsWithCredentials(site: Site): Promise<string[]> {
     const { message } = await vendor.vend(site.topic('people'), 'folder', { caller }).catch(error => error)
     const [erasure] = journal.state.erasures.values()
     if (message === 'asks STS') steps.add(erasure?.step ?? 'done')
-    else assert.match(message, /is restored/)
+    else assert.match(message, /people is restored|topic was restored/)
     isOver = erasure === undefined && steps.has('done')
   }
   return [...steps]
