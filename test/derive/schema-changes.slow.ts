@@ -84,6 +84,25 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(rows, ['{"s":"a","z":0,"a":7,"big":4294967296}'])
   })
 
+  await t.test('an empty list stays empty when its items get a wider type', async () => {
+    const [first, second] = ['int', 'double'].map(items => orders({ type: 'array', items }))
+    assert.deepEqual(await run('SELECT list_append(payment, 1) AS p, payment IS NULL AS is FROM t', first(0, 0), second(1, 0)), [
+      '{"p":[1],"is":false}',
+    ])
+  })
+
+  await t.test('an integer that becomes unsigned stays a BIGINT, and only a larger value fails', async () => {
+    const [first, second] = ['uint32', 'uint64'].map(type => proto(`message M { ${type} n = 1; }`))
+    const rows = await run('SELECT n // 2 AS n FROM t', first('0801'), second('0805'), second('08ffffffffffffffffff01'))
+    assert.deepEqual(rows, ['{"n":2}', '1 type n'])
+  })
+
+  await t.test('a bool that has become a number is copied as that, and still works as a condition', async () => {
+    const [first, second] = ['bool', 'int32'].map(type => proto(`message M { ${type} b = 1; }`))
+    assert.deepEqual(await run('SELECT b FROM t', first('0801'), second('0805')), ['{"b":5}'])
+    assert.deepEqual(await run('SELECT NOT b AS b FROM t', first('0801'), second('0805')), ['{"b":false}'])
+  })
+
   await t.test('an empty message or record may get its first field, or lose its last', async () => {
     const [empty, full] = ['', 'optional string shop = 1;'].map(fields =>
       proto(`message M { int32 id = 1; P p = 2; } message P { ${fields} }`),

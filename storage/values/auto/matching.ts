@@ -56,7 +56,7 @@ export function matchFields(writer: Layout, written: number, reader: Layout, rea
   return matchedBy(reader.queried === undefined ? [byAlias, byName] : [byAlias, byName, byOwnAlias], own, fields)
 }
 
-/** Several numbers, or a text and bytes, can have the same match. */
+/** Several plain numbers, or a text and bytes, can have the same match. */
 export function matchBranches(writer: Layout, written: readonly LayoutField[], reader: Layout, read: readonly LayoutField[]): Matches {
   const baseOf = (type: LayoutType, layout: Layout): string =>
     typeof type === 'number' ? 'named' : kindOf(avroBaseOf(resolved(type, layout)))
@@ -76,7 +76,7 @@ export function matchBranches(writer: Layout, written: readonly LayoutField[], r
     by((from, to) => reader.queried !== undefined && promotions[baseOf(to, reader)]?.includes(baseOf(from, writer)) === true),
   ]
   const matches = matchedBy(rules, written, read)
-  for (const own of written.filter(branch => !matches.has(branch))) {
+  for (const own of written.filter(branch => !matches.has(branch) && branch[1] === baseOf(branch[1], writer))) {
     const shared = read.find(([, to]) => isPromoted(own[1], to))
     if (shared !== undefined) matches.set(own, shared)
   }

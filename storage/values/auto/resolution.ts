@@ -23,7 +23,7 @@ const pairsMax = 20_000
 
 /**
  * `reader` is null if there is no newer schema. Results are compared to tell whether rows would differ, so the result omits whatever in the
- * reader does not change the rows, such as a new field whose default is null.
+ * reader does not change the rows, such as a new field whose default is null. Even another order of its types makes tables backfill.
  */
 export function resolve(writer: Layout, reader: Layout | null): Layout {
   return new Resolver(writer, reader ?? writer).layout()
@@ -180,15 +180,18 @@ class Resolver {
 
   #message([, written]: RecordType, [, fields]: RecordType): LayoutField[] {
     const byNumber = new Map(fields.map(field => [field[2], field]))
-    const matches = written.map(field => (byNumber.has(field[2]) ? this.#field(field, byNumber.get(field[2])!) : null))
-    // A query follows a field that a newer writer has given another number, unless the old number is still in use.
-    const names = new Set((this.#isWriterNewer ? matches : fields).map(field => field?.[0]))
-    const kept = written.map(
-      ([name, type, ...wire], at): LayoutField =>
-        matches[at] ?? [names.has(name) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer), ...wire],
-    )
-    // Add the reader's new fields that are zero or empty when absent. Other new fields are NULL, like any column that a row lacks.
+    const numberOf = new Map(fields.map(([name, , number]) => [name, number]))
     const numbers = new Set(written.map(field => field[2]))
+    // A query follows a field that a newer writer has given another number, unless the old number is still in use.
+    const isTaken = (name: string, own: number | undefined): boolean =>
+      numberOf.has(name) && (!this.#isWriterNewer || (numberOf.get(name) !== own && numbers.has(numberOf.get(name))))
+    const kept = written.map((field): LayoutField => {
+      const [name, type, ...wire] = field
+      const read = byNumber.get(wire[0])
+      const matched = read === undefined ? null : this.#field(field, read)
+      return matched ?? [isTaken(name, wire[0]) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer), ...wire]
+    })
+    // Add the reader's new fields that are zero or empty when absent. Other new fields are NULL, like any column that a row lacks.
     const lacking = this.#isWriterNewer ? [] : fields.filter(field => !numbers.has(field[2]))
     const added = lacking.filter(([, type, , mode]) => mode === 'implicit' || isRepeated(type))
     // An empty message would be BINARY. It gets one of the reader's fields as NULL, so that it shares the reader's struct.

@@ -129,13 +129,21 @@ class Placer {
     const inner = innermostOf(type, this.#layout)
     const isStruct = isGroup(inner) && this.#isStruct(parent, name, type, inner)
     if (isGroup(inner) && !isStruct && this.#fieldsOf(inner).length > 0 && !this.#open.has(inner)) this.#schema.hasCutSchema = true
-    const wanted = isStruct ? shape : this.#shape(type, 'binary')
+    const wanted = isStruct ? shape : this.#leafShape(parent, name, type)
     // A timestamp's struct needs two leaves: the time and its nanoseconds.
     const isTight = inner === 'timestamp' && sizeOf(shape).leaves >= this.#schema.leavesLeft
     if (isTight && !this.#schema.hasColumn(parent, name, shape)) return null
     const node = this.#schema.column(parent, name, wanted)
     const placed = typeof node === 'string' ? null : this.#type(type, node)
     return placed === null ? null : [(node as FieldNode).name, placed]
+  }
+
+  /** The shape of a column that is no struct. A query keeps its BIGINT for a field that has become unsigned; too large a value is a miss. */
+  #leafShape(parent: FieldNode, name: string, type: LayoutType): Shape {
+    const inner = innermostOf(type, this.#layout)
+    const isUnsigned = this.#layout.queried === 'newer' && (inner === 'uint64' || inner === 'fixed64')
+    const signed = isUnsigned ? this.#shape(type, 'binary', 'long') : null
+    return signed !== null && parent.byField.get(name)?.hasShape(signed) === true ? signed : this.#shape(type, 'binary')
   }
 
   #timestamp(parent: FieldNode, name: string): readonly [string, readonly ['timestamp', string]] | null {
@@ -221,14 +229,14 @@ class Placer {
     return sizeOf(shapes[0]!).leaves + (innermostOf(type, this.#layout) === 'timestamp' ? 1 : 0)
   }
 
-  /** Returns the shape of a type's column. `group` is the shape to use for a record or union in it. */
-  #shape(reference: LayoutType, group: 'struct' | 'binary'): Shape {
+  /** Returns the shape of a type's column. `group` is the shape to use for a record or union in it, and `scalar` for a scalar. */
+  #shape(reference: LayoutType, group: 'struct' | 'binary', scalar?: LeafType): Shape {
     const type = withoutNull(reference, this.#layout)
     if (isGroup(type)) return group
     if (type === 'timestamp') return 'struct'
-    if (typeof type === 'string') return leafTypeOf(type)
-    if (type[0] === 'array') return { element: this.#shape(type[1], group) }
-    if (type[0] === 'map') return { key: this.#shape(type[1], group) as LeafType, value: this.#shape(type[2], group) }
+    if (typeof type === 'string') return scalar ?? leafTypeOf(type)
+    if (type[0] === 'array') return { element: this.#shape(type[1], group, scalar) }
+    if (type[0] === 'map') return { key: this.#shape(type[1], group) as LeafType, value: this.#shape(type[2], group, scalar) }
     return leafTypeOf(type)
   }
 

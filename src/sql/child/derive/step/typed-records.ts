@@ -141,7 +141,7 @@ export async function typeRecords(connection: DuckDBConnection, typing: Typing):
   }
   write()
   for (const [column, sibling] of added.length === 0 ? [] : siblingsOf(named, fields, unspelledIn(shape.fields))) {
-    const sql = `SELECT ${rowName} FROM (${relationOf({ fields, own: [] }, literal(file))}) AS t WHERE ${valuesIn([sibling], 't')} > 0`
+    const sql = `SELECT ${rowName} FROM (${relationOf({ fields, own: [] }, literal(file))}) AS t WHERE ${valuesIn([countedIn(sibling, column)], 't')} > 0`
     for (const [found] of (await connection.runAndReadAll(sql)).getRows()) misfit(Number(found), column, sibling)
   }
   return { wanted, stored: fields, unread, misfits }
@@ -216,6 +216,13 @@ function missesOf(named: readonly Column[], exact: readonly string[]): (encoder:
       const lacksNanos = isTime(column) && (reason === 'number' || reason === 'limit')
       return lacksNanos && !exact.includes(column.names[0]!) ? [] : [column]
     })
+}
+
+/** A list or map with items of another type counts even if it is empty, because the named column is then NULL. */
+function countedIn(sibling: Column, { steps }: Column): Column {
+  const end = sibling.steps.findLastIndex(step => typeof step === 'string') + 1
+  const areLists = end < steps.length && end < sibling.steps.length
+  return areLists ? { ...sibling, children: [], steps: sibling.steps.slice(0, end) } : sibling
 }
 
 /** The further columns of the named fields, which the query does not name. Any spelling counts for the paths in `unspelled`. */

@@ -1,0 +1,73 @@
+/** Release 0.9.0 has put old rows into other columns after some compatible changes. A backfill corrects them, and a rollback still works. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { apiAt } from '../admin/support.ts'
+import { caughtUp, consumed, send } from '../derive/support.ts'
+import { TopicClient } from '../readers/support.ts'
+import { framed } from '../schemas/columns/support.ts'
+import { record } from '../storage/values/layouts/support.ts'
+import { freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
+import { onlyFor, programOf, releases } from './releases.ts'
+
+const release = releases.find(({ commit }) => commit === '139af8cf')!
+const args = ['--lane-retention-bytes=0', '--sql-timeout-ms=150000']
+const [paid, card] = [record('Paid', { amount: 'int' }), record('Card', { till: 'int' })]
+const versions = [
+  record('Event', { event: [paid], payment: ['null', card], placed: record('Placed', {}) }),
+  record('Event', {
+    event: [paid, record('Refunded', { code: 'int' })],
+    payment: ['null', card, record('Cash', { coins: 'int' })],
+    placed: { type: 'record', name: 'Placed', fields: [{ name: 'shop', type: 'int', default: 7 }] },
+  }),
+]
+
+test('misplaced rows of 0.9.0 get their columns, and its derived topics go on', onlyFor(release.commit), async t => {
+  const options = { store: await freshStore(), args }
+  let broker = await startTestBroker({ ...options, program: programOf(release) })
+  t.after(async () => {
+    await broker.kill()
+    await removeStore(options.store)
+  })
+  const api = () => apiAt(broker.http)
+  const sent: Buffer[] = []
+  /** Sends an event that is paid by card. */
+  const produce = async (version: number) => {
+    const body = JSON.stringify({ schema: JSON.stringify(versions[version]) })
+    const request = { method: 'POST', body, headers: { 'content-type': 'application/json' } }
+    const { id } = await (await fetch(`${broker.http}/subjects/events-value/versions`, request)).json()
+    sent.push(framed(id, [0, 20, 2, 2], version === 0 ? [] : [2]))
+    await send(api(), 'events', sent.slice(-1))
+  }
+  const sums = () =>
+    patiently('the end of the backfill', async () => {
+      const sql = 'SELECT sum(event.Paid.amount)::INT, sum(placed.shop)::INT FROM events'
+      const { rows, warnings } = await api().call('POST /sql', { sql })
+      return warnings.some(warning => warning.includes('backfill')) ? null : { sums: rows[0], warnings }
+    })
+  const cards = async () => (await caughtUp(api(), 'cards')) && (await consumed(broker, 'cards')).length
+
+  await api().call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
+  await produce(0)
+  await api().call('POST /derived-topics', { name: 'cards', sql: 'SELECT payment.till FROM events WHERE payment.till = 1' })
+  await produce(1)
+  assert.deepEqual([(await sums()).sums, await cards()], [[10, 1], 1])
+
+  await broker.stop()
+  broker = await startTestBroker(options)
+  assert.deepEqual(await sums(), { sums: [20, 8], warnings: [] })
+  await produce(1)
+  await produce(0)
+  assert.deepEqual([await sums(), await cards()], [{ sums: [40, 16], warnings: [] }, 3])
+
+  await broker.stop()
+  broker = await startTestBroker({ ...options, program: programOf(release) })
+  await produce(0)
+  await sums()
+  assert.equal(await cards(), 4)
+  const client = await TopicClient.connect(broker)
+  t.after(() => client.close())
+  assert.deepEqual(
+    (await client.consume('events', 0)).records.map(({ value }) => value),
+    sent.map(value => value.toString('base64')),
+  )
+})
