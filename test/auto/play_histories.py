@@ -8,41 +8,22 @@ import os
 import random
 import struct
 import sys
-import urllib.error
-import urllib.request
 from pathlib import Path
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 sys.path.insert(0, str(Path(__file__).parent.parent / "support"))
 import deltalake
 import polars
-from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+from cluster_client import ask, client, consumed, http, post, producer, store
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 from pyiceberg.catalog.rest import RestCatalog
 from read_delta import duckdb_connection
 from schema_histories import FORMATS, Json, normal
 
-bootstrap, http, store = sys.argv[1:4]
 first_seed, seeds, steps = map(int, sys.argv[4:])
 PARTITIONS = 2
-client = {"bootstrap.servers": bootstrap, "log_level": 0}
-producer = Producer({**client, "enable.idempotence": True, "linger.ms": 0})
 admin = AdminClient(client)
 counts = {"right": 0, "warned": 0, "rows": 0}
-
-
-def post(path, body):
-    request = urllib.request.Request(http + path, json.dumps(body).encode(), {"content-type": "application/json"})
-    try:
-        with urllib.request.urlopen(request, timeout=300) as response:
-            return json.load(response)
-    except urllib.error.HTTPError as error:
-        raise AssertionError(f"{path}: {error.code} {error.read().decode()}\n{body}") from None
-
-
-def ask(line):
-    print(line, flush=True)
-    sys.stdin.readline()
 
 
 def without_empty(value):
@@ -147,14 +128,7 @@ class Topic:
         counts["rows"] += len(rows)
 
     def check_bytes(self):
-        consumer = Consumer({**client, "group.id": "unused", "enable.auto.commit": False})
-        consumer.assign([TopicPartition(self.name, partition, OFFSET_BEGINNING) for partition in range(PARTITIONS)])
-        got = {}
-        while len(got) < len(self.sent):
-            message = consumer.poll(120)
-            assert message is not None and message.error() is None, f"{self.name}: only {len(got)} of {len(self.sent)} records"
-            got[message.partition(), message.offset()] = message.value()
-        consumer.close()
+        got = consumed(self.name, PARTITIONS, len(self.sent))
         assert got == {place: data for place, (data, _) in self.sent.items()}, f"{self.name}: consumers get other bytes"
 
 

@@ -105,6 +105,10 @@ def records_in(type):
         yield from records_in(inner)
 
 
+def oneofs_in(record):
+    return list(dict.fromkeys(field["oneof"] for field in record["fields"] if "oneof" in field))
+
+
 class Avro(History):
     scalars = History.scalars + ["enum", "decimal", "date", "timestamp"]
     changes = History.changes + ["rename", "rename"]
@@ -167,23 +171,32 @@ class Protobuf(History):
     def name_of(self, type):
         return type["name"] if type["kind"] in ("record", "enum") else self.names.get(type["kind"], type["kind"])
 
-    def enums(self, version):
-        items = [f["type"].get("item", f["type"]) for record in records_in(self.versions[version]) for f in record["fields"]]
-        return [(type["name"], [f"{type['name']}_{i}" for i in range(type["symbols"])]) for type in items if type["kind"] == "enum"]
+    def symbols_of(self, enum):
+        return {i: f"{enum['name']}_{i}" for i in range(enum["symbols"])}
 
-    def text(self, version):
+    def enums_in(self, root):
+        items = [f["type"].get("item", f["type"]) for record in records_in(root) for f in record["fields"]]
+        return {type["name"]: self.symbols_of(type) for type in items if type["kind"] == "enum"}
+
+    def field_lines(self, record):
         def declared(field):
             type = field["type"]
             name = self.name_of(type.get("item", type))
-            return {"array": f"repeated {name}", "map": f"map<string, {name}>"}.get(type["kind"], f"optional {name}" if field["optional"] else name)
+            name = {"array": f"repeated {name}", "map": f"map<string, {name}>"}.get(type["kind"], f"optional {name}" if field["optional"] else name)
+            return f"{name} {field['name']} = {field['number']};"
 
-        lines = ['syntax = "proto3";']
-        for record in records_in(self.versions[version]):
-            lines += [f"message {record['name']} {{", *(f"  {declared(f)} {f['name']} = {f['number']};" for f in record["fields"]), "}"]
-        lines += [f"enum {name} {{ {' '.join(f'{one} = {i};' for i, one in enumerate(symbols))} }}" for name, symbols in self.enums(version)]
-        return "\n".join(lines)
+        members = lambda oneof: " ".join(declared(field) for field in record["fields"] if field.get("oneof") == oneof)
+        return [members(None), *(f"oneof {oneof} {{ {members(oneof)} }}" for oneof in oneofs_in(record))]
 
-    def compiled(self, version):
+    def declarations(self, root):
+        bodies = {record["name"]: ("message", self.field_lines(record)) for record in records_in(root)}
+        bodies |= {name: ("enum", [f"{one} = {i};" for i, one in symbols.items()]) for name, symbols in self.enums_in(root).items()}
+        return {name: f"{kind} {name} {{ {' '.join(lines)} }}" for name, (kind, lines) in bodies.items()}
+
+    def text(self, version):
+        return "\n".join(['syntax = "proto3";', *self.declarations(self.versions[version]).values()])
+
+    def compiled(self, root):
         Field = descriptor_pb2.FieldDescriptorProto
         file = descriptor_pb2.FileDescriptorProto(name="history.proto", syntax="proto3")
 
@@ -192,10 +205,10 @@ class Protobuf(History):
                 return {"type": Field.TYPE_MESSAGE if type["kind"] == "record" else Field.TYPE_ENUM, "type_name": f".{type['name']}"}
             return {"type": Field.Type.Value(f"TYPE_{self.name_of(type).upper()}")}
 
-        for name, symbols in self.enums(version):
-            file.enum_type.add(name=name, value=[{"name": symbol, "number": i} for i, symbol in enumerate(symbols)])
-        for record in records_in(self.versions[version]):
-            message = file.message_type.add(name=record["name"])
+        for name, symbols in self.enums_in(root).items():
+            file.enum_type.add(name=name, value=[{"name": symbol, "number": i} for i, symbol in symbols.items()])
+        for record in records_in(root):
+            message = file.message_type.add(name=record["name"], oneof_decl=[{"name": name} for name in oneofs_in(record)])
             for field in record["fields"]:
                 type, named = field["type"], {"name": field["name"], "number": field["number"]}
                 if type["kind"] == "map":
@@ -205,6 +218,8 @@ class Protobuf(History):
                     message.field.add(**named, label=Field.LABEL_REPEATED, type=Field.TYPE_MESSAGE, type_name=f".{record['name']}.{entry.name}")
                 elif type["kind"] == "array":
                     message.field.add(**named, label=Field.LABEL_REPEATED, **typed(type["item"]))
+                elif "oneof" in field:
+                    message.field.add(**named, **typed(type), oneof_index=oneofs_in(record).index(field["oneof"]))
                 elif field["optional"]:
                     message.field.add(**named, **typed(type), proto3_optional=True, oneof_index=len(message.oneof_decl))
                     message.oneof_decl.add(name=f"_{field['name']}")
@@ -212,12 +227,12 @@ class Protobuf(History):
                     message.field.add(**named, **typed(type))
         pool = descriptor_pool.DescriptorPool()
         pool.Add(file)
-        return message_factory.GetMessageClass(pool.FindMessageTypeByName(self.versions[version]["name"]))
+        return message_factory.GetMessageClass(pool.FindMessageTypeByName(root["name"]))
 
     def class_of(self, version):
         classes = self.__dict__.setdefault("classes", {})
         if version not in classes:
-            classes[version] = self.compiled(version)
+            classes[version] = self.compiled(self.versions[version])
         return classes[version]
 
     def plain(self, type, value):
@@ -228,7 +243,7 @@ class Protobuf(History):
             return [self.plain(type["item"], item) for item in value]
         if type["kind"] == "map":
             return {key: self.plain(type["item"], item) for key, item in value.items()}
-        return f"{type['name']}_{value}" if type["kind"] == "enum" else value
+        return self.symbols_of(type).get(value, str(value)) if type["kind"] == "enum" else value
 
     def message(self, version):
         data = self.class_of(version)(**self.value(self.versions[version])).SerializeToString()

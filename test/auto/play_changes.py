@@ -1,0 +1,207 @@
+"""Plays histories of schemas against a broker, and compares derived topics, SQL and delta-rs with what fastavro and Google's library read.
+
+play_changes.py BOOTSTRAP HTTP STORE FIRST_SEED SEEDS HISTORIES. Each seed is a topic whose schema has so many histories side by side, so
+they share their records and queries. A query is set at each version. Differences go to stderr, and make the exit code 1.
+"""
+import base64
+import collections
+import decimal
+import json
+import os
+import random
+import re
+import struct
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+import deltalake
+from cluster_client import ask, call, consumed, post, producer, store
+from schema_changes import VERSIONS, AvroChanges, ProtobufChanges, Unresolved, members_of, shown, types_in
+
+first_seed, seeds, size = map(int, sys.argv[4:])
+KINDS = [(AvroChanges, "BACKWARD"), (ProtobufChanges, "BACKWARD"), (AvroChanges, "FORWARD"), (ProtobufChanges, "BACKWARD"), (AvroChanges, "BACKWARD")]
+counts, changes = collections.Counter(), collections.Counter()
+Record = collections.namedtuple("Record", "version parts data")
+
+
+def paths_in(type, path=()):
+    """The paths of the fields that are not in a list or a map, with their types."""
+    for name, inner in members_of(type):
+        yield (*path, name), inner
+        yield from paths_in(inner, (*path, name))
+
+
+def value_at(value, path):
+    return value if value is None or not path else value_at(value.get(path[0]), path[1:])
+
+
+def seen(type, value, *how):
+    try:
+        return shown(type, value, *how)
+    except (AttributeError, TypeError, ValueError, decimal.InvalidOperation):
+        return f"the other type {value!r}"
+
+
+class Topic:
+    def __init__(self, seed):
+        self.name, self.random = f"t{seed}", random.Random(seed)
+        self.format, self.level = KINDS[seed % len(KINDS)]
+        self.histories = [self.format(random.Random(f"{seed} {at}"), 1 + 300 * at, self.level == "FORWARD") for at in range(size)]
+        # From this version on, the record is one of several types of events.
+        may_be_union = self.format is AvroChanges and self.level == "BACKWARD"
+        self.union_from = self.random.randint(1, 2 * VERSIONS) if may_be_union else VERSIONS
+        self.ids, self.records, self.queries = [], [], []
+
+    def differs(self, history, text):
+        counts["differences"] += 1
+        versions = "\n".join(self.format.schema([history], version, False) for version in range(VERSIONS)) if history else ""
+        print(f"{self.name}, {text}\n{versions}\n", file=sys.stderr, flush=True)
+
+    def read(self, history, record, known, use=None):
+        use = use or ("newer" if record.version > known else "older")
+        return history.read(record.parts[self.histories.index(history)], record.version, known, use)
+
+    def part(self, history, version, may_fail):
+        """A value that fails a query takes its record from the other histories too, so most records avoid such values."""
+        for _ in range(30):
+            data = history.encoded(version)
+            try:
+                for known in [] if may_fail else range(VERSIONS):
+                    history.read(data, version, known, "newer" if version > known else "older")
+                break
+            except Unresolved:
+                continue
+        return data
+
+    def produce(self, newest):
+        for at in range(10):
+            version = newest if at < 8 else self.random.randint(0, newest)
+            free = self.random.sample(self.histories, min(size, 5) if at % 2 else 0)
+            parts = [self.part(history, version, history in free) for history in self.histories]
+            head = struct.pack(">bI", 0, self.ids[version]) + self.format.head(len(self.records), version >= self.union_from)
+            self.records.append(Record(version, parts, head + b"".join(parts)))
+            producer.produce(self.name, self.records[-1].data)
+        assert producer.flush(120) == 0
+
+    def derive(self, version):
+        """Each field is copied, and each top-level one is also typed, as for any expression."""
+        root, columns = ("Root",) if version >= self.union_from else (), []
+        for history in self.histories:
+            for path, type in paths_in(history.versions[version]):
+                field = ".".join(f'"{name}"' for name in root + path)
+                is_typed = len(path) == 1 and history.fits_expressions(version)
+                columns += [(sql, history, path, type) for sql in [field, f"coalesce({field}, NULL)"][: 1 + is_typed]]
+        items = ", ".join(f"{sql} AS c{at}" for at, (sql, *_) in enumerate(columns))
+        sql = f"SELECT {'.'.join((*root, 'id'))} AS id, {items} FROM {self.name}"
+        query = {"name": f"{self.name}-{version}", "sql": sql, "configs": {"bayou.value.format": "bytes"}}
+        try:
+            post("/api/v1/derived-topics", query)
+        except AssertionError:
+            # A column has its old form until the backfill ends, for which a request waits only for a while.
+            counts["queries that had to wait"] += 1
+            self.settled()
+            post("/api/v1/derived-topics", query)
+        self.queries.append(columns)
+
+    def play(self):
+        post("/api/v1/topics", {"name": self.name, "partitions": 1, "configs": {"bayou.value.format": "auto"}})
+        call("PUT", f"/config/{self.name}-value", {"compatibility": self.level})
+        for version in range(VERSIONS):
+            schema = self.format.schema(self.histories, version, version >= self.union_from)
+            self.ids.append(post(f"/subjects/{self.name}-value/versions", {"schemaType": self.format.schema_type, "schema": schema})["id"])
+            for step in self.random.sample([self.produce, self.derive], 2):
+                step(version)
+        for version in range(VERSIONS):
+            self.check_derived(version)
+        self.check_table()
+        counts["histories"] += size
+        changes.update(f"{self.format.schema_type} {name}" for history in self.histories for name in history.made)
+
+    def has_field(self, version, name):
+        types = [type for history in self.histories for type in types_in(history.versions[version])]
+        return any(f"f{field['number']}" == name for type in types for field in type.get("fields", []))
+
+    def check_derived(self, known):
+        name = f"{self.name}-{known}"
+        while (status := call("GET", f"/api/v1/derived-topics/{name}"))["lag"] != 0:
+            assert status["state"] == "running", status
+            time.sleep(0.1)
+        failures = {one["offset"]: one for one in call("GET", f"/api/v1/derived-topics/{name}/errors?limit=100")["failures"]}
+        values = consumed(name, 1, len(self.records) - len(failures)).values()
+        rows = {row["id"]: row for row in (json.loads(value, parse_float=decimal.Decimal) for value in values)}
+        call("DELETE", f"/api/v1/topics/{name}")
+        for id, record in enumerate(self.records):
+            where, wanted = f"query of version {known}, record {id} of version {record.version}", {}
+            for history in self.histories:
+                try:
+                    wanted[history] = self.read(history, record, known)
+                except Unresolved:
+                    if id not in failures:
+                        self.differs(history, f"{where}: a consumer cannot read it, but it has not failed")
+            if id in failures:
+                # A struct in an expression also has the columns of removed fields, whose older versions may have had several types.
+                is_removed = not any(self.has_field(known, name) for name in re.findall(r"f\d+", str(failures[id]["field"]))[-1:])
+                counts["failed as a consumer does" if len(wanted) < size else "failed otherwise"] += 1
+                if len(wanted) == size and not (is_removed and failures[id]["kind"] == "type"):
+                    owners = [history for _, history, path, _ in self.queries[known] if path[0] in str(failures[id]["field"]).split(".")]
+                    self.differs(owners and owners[0], f"{where}: a consumer can read it, but it has failed: {failures[id]}")
+                continue
+            for at, (sql, history, path, type) in enumerate(self.queries[known]):
+                counts["derived values"] += 1
+                if history in wanted and seen(type, rows[id][f"c{at}"], base64.b64decode) != value_at(wanted[history], path):
+                    self.differs(history, f"{where}: {sql} is {rows[id][f'c{at}']!r}, not {value_at(wanted[history], path)!r}")
+
+    def select(self, items):
+        answer = post("/api/v1/sql", {"sql": f"SELECT {items} FROM {self.name}", "limit": 1000})
+        return [dict(zip((column["name"] for column in answer["columns"]), row)) for row in answer["rows"]], answer["warnings"]
+
+    def settled(self):
+        """Returns all rows once no backfill is under way."""
+        while True:
+            rows, warnings = self.select("*")
+            if not any("backfill" in warning for warning in warnings):
+                return rows
+
+    def check_table(self):
+        root = ("Root",) if self.union_from < VERSIONS else ()
+        readers = {"SQL": self.settled(), "delta-rs": deltalake.DeltaTable(f"{store}/topics/{self.name}").to_pyarrow_table().to_pylist()}
+        assert all(sorted(row["offset"] for row in rows) == list(range(len(self.records))) for rows in readers.values())
+        for history in self.histories:
+            wrong = {}
+            for reader, row in [(reader, row) for reader, rows in readers.items() for row in rows]:
+                try:
+                    wanted = self.read(history, self.records[row["offset"]], VERSIONS - 1, "table")
+                except Unresolved:
+                    continue
+                for name, type in members_of(history.versions[-1]):
+                    counts["table values"] += 1
+                    if seen(type, got := value_at(row, (*root, name))) != wanted[name]:
+                        wrong.setdefault(name, f"{reader}, record {row['offset']}: {name} is {got!r}, not {wanted[name]!r}")
+            for name, text in wrong.items():
+                # Only a record that has lost its last field may be in another column.
+                if not history.has_emptied(name):
+                    self.differs(history, text)
+                else:
+                    counts["emptied with a warning" if self.select(".".join((*root, name)))[1] else "emptied without a warning"] += 1
+
+
+def played(seed):
+    topic = Topic(seed)
+    try:
+        topic.play()
+    except AssertionError as error:
+        topic.differs(None, str(error)[:1000])
+    print(f"seed {seed} is done: {dict(counts)}", file=sys.stderr, flush=True)
+    return topic.name, [record.data for record in topic.records]
+
+
+with ThreadPoolExecutor(3) as pool:
+    topics = list(pool.map(played, range(first_seed, first_seed + seeds)))
+# The records now come from the tables.
+ask("kill")
+for name, sent in topics:
+    assert list(consumed(name, 1, len(sent)).values()) == sent, f"{name}: consumers get other bytes"
+print(json.dumps({**counts, "changes": changes}))
+sys.exit(counts["differences"] > 0)
