@@ -64,6 +64,13 @@ export class Load {
     return eventually('all records', () => count() === 0, WAIT_MS).then(count, count)
   }
 
+  /** Resolves to whether a change of the metadata, the creation of a topic, succeeds within `ms`. */
+  async changesJournal(ms: number): Promise<boolean> {
+    const admin = clientOf(this.brokers).admin()
+    const created = admin.createTopics({ topics: [{ topic: `new-${Date.now()}`, numPartitions: 1 }], waitForLeaders: false, timeout: ms })
+    return await Promise.race([created.catch(() => false), sleep(ms, false)]).finally(() => void admin.disconnect())
+  }
+
   /** Kills all brokers. Resolves to the number of acknowledged records that a new one does not have. */
   async lostAfterCrash(): Promise<number> {
     this.#isOver = true

@@ -33,12 +33,13 @@ const DRAIN_MS = 5000
 const FROZEN_MS = 90_000
 /** A lock that is still held this long after the end of a host was left behind. */
 const STALE_MS = 3000
+const JOURNAL_MS = 15_000
 
 interface HostEvent {
   /** The longest pause that passes. The manual has what is usual; this leaves room for a slow machine. */
   readonly limitMs: number
   readonly mayFailSends?: true
-  /** Resolves to the keys that were left locked. */
+  /** Resolves to the kinds of keys that were left locked. */
   readonly happen: (host: Host) => Promise<string[]>
 }
 
@@ -65,7 +66,7 @@ const events: Record<string, HostEvent> = {
       host.process.kill('SIGSTOP')
       const frozenMs = Date.now()
       await sleep(FROZEN_MS / 2)
-      const locked = await minio.lockedKeys(frozenMs + 100, host)
+      const locked = await leftLocked(frozenMs + 100, host)
       await sleep(frozenMs + FROZEN_MS - Date.now())
       host.process.kill('SIGCONT')
       await minio.whole()
@@ -80,11 +81,17 @@ async function restart(host: Host, signal: NodeJS.Signals, staysAway: boolean): 
   const endedMs = Date.now()
   if (!staysAway) minio.startHost(host)
   await sleep(STALE_MS)
-  const locked = await minio.lockedKeys(endedMs, host)
+  const locked = await leftLocked(endedMs, host)
   await load.flows()
   if (staysAway) minio.startHost(host)
   await minio.whole()
   return locked
+}
+
+/** A lock on an old entry, or on too few hosts, blocks nothing, so the journal counts only if it takes no change. */
+async function leftLocked(beforeMs: number, host: Host): Promise<string[]> {
+  const kinds = (await minio.lockedKeys(beforeMs, host)).map(kindOf)
+  return kinds.includes('journal') && (await load.changesJournal(JOURNAL_MS)) ? kinds.filter(kind => kind !== 'journal') : kinds
 }
 
 async function eachHost(step: (host: Host) => Promise<string[]>): Promise<string[]> {
@@ -137,7 +144,7 @@ for (const [n, event] of plan.entries()) {
   await sleep(2000 * Math.random())
   const { limitMs, mayFailSends, happen } = events[event]!
   const [beganMs, before] = [Date.now(), counters()]
-  const locked = [...new Set((await happen(minio.hosts[n % 4]!)).map(kindOf))]
+  const locked = [...new Set(await happen(minio.hosts[n % 4]!))]
   await load.flows()
   const [pauseMs, lost] = [load.pauseMs(beganMs), await load.missing()]
   const counts = Object.fromEntries(Object.entries(counters()).map(([name, count]) => [name, count - before[name]]))
