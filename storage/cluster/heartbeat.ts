@@ -27,6 +27,8 @@ export interface HeartbeatConfig extends MemberContext {
 
 /** A renewal does not wait for the one before it, because one request that hangs must not end a session. */
 const INFLIGHT_MAX = 32
+/** Where keys are locked, further writes would only compete for the lock, and load the store. */
+const LOCKING_INFLIGHT_MAX = 4
 const RETRIES_PER_INTERVAL = 4
 
 export class Heartbeat {
@@ -148,7 +150,8 @@ export class Heartbeat {
   async #writeHeartbeat(): Promise<boolean> {
     const { env, store, journal, incarnation, options, traffic, lost, hearing, observer, signal } = this.#deps
     const { intervalMs } = options.session
-    if (this.#inflight >= INFLIGHT_MAX || signal.aborted) return false
+    const inflightMax = this.#deps.locksKeys?.() === true ? LOCKING_INFLIGHT_MAX : INFLIGHT_MAX
+    if (this.#inflight >= inflightMax || signal.aborted) return false
     const startedMs = env.clock.monotonic()
     const restMs = Math.min(options.overwriteMs ?? 0, intervalMs)
     this.#freeMs = startedMs + restMs

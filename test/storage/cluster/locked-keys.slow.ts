@@ -102,6 +102,15 @@ scenario('hosts that end one after the other lock the heartbeat and two spare on
   await s.assertNoFailover()
 })
 
+scenario('writes of a locked heartbeat do not pile up', async s => {
+  const key = heartbeatKey(s.engine.incarnation)
+  let waiting = 0
+  s.leader.gate = (operation, asked) => (operation === 'put' && asked === key && ++waiting ? s.cluster.pass(LOCK_MS) : undefined)
+  await s.cluster.pass(40_000)
+  assert.equal(waiting, 4)
+  await s.assertNoFailover()
+})
+
 scenario('a broker whose heartbeat is locked still replaces a dead one', async s => {
   const others = s.nodes.filter(node => node !== s.leader)
   s.lock(others.map(({ broker }) => heartbeatKey(broker.engine.incarnation)))
