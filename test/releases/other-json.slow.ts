@@ -66,7 +66,7 @@ test('its tables and derived topics, through an upgrade and a rollback', onlyFor
         const preview = (where: string) => api.call('POST /topics/:topic/erasures/preview', { topic: format, where })
         const [last, first] = [await preview(`"user" = 'u1'`), await preview(`"user" = 'anonymous'`)]
         assert.deepEqual([last.records, last.warnings, first.records, first.notReached], [11, [], 10, last.notReached], format)
-        assert.match(first.warnings.join(), /^The condition matches 10 rows only by the first value/)
+        assert.match(first.warnings.join(), /^The condition matches 10 rows only on the first value/)
       }
       if (!isOld) assert.deepEqual(await answerTo('SELECT sum(req.ids[1]) FROM auto'), [[[90]], []])
     } finally {
