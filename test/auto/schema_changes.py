@@ -244,7 +244,8 @@ class AvroChanges(Changes, Avro):
 
     def change_int_beside_long(self, type, field):
         numbers = [one for one in values_of(type) if label_of(one) in NUMBERS]
-        if [one["kind"] for one in numbers] == ["long"] and "default" not in field and self.insert(type, field, self.new_leaf("int")):
+        is_long = [(one["kind"], one.get("is_widened")) for one in numbers] == [("long", None)]
+        if is_long and "default" not in field and self.insert(type, field, self.new_leaf("int")):
             for one in values_of(type):
                 one["is_twin"] = one["kind"] in NUMBERS
             return True
@@ -269,7 +270,7 @@ class AvroChanges(Changes, Avro):
 
     def change_widen(self, type, field):
         if type["kind"] in self.wider and not type.get("is_twin") and str(field.get("default")).isascii():
-            type["kind"] = self.random.choice(self.wider[type["kind"]])
+            type.update(kind=self.random.choice(self.wider[type["kind"]]), is_widened=True)
             return True
 
     def change_finer_unit(self, type, _):
@@ -471,7 +472,7 @@ class ProtobufChanges(Changes, Protobuf):
             return {**known, "symbols": dict(sorted({**written["symbols"], **known["symbols"]}.items()))}
         # A number is not cut to a narrower type. To an older one, that applies only among those that are BIGINT.
         pattern = r"int|long|fixed" if use == "newer" else r"^(?!uint64).*(int|long|fixed)"
-        is_kept = re.search(pattern, kinds[1]) and (re.search(pattern, kinds[0]) or (use == "newer" and kinds[0] == "boolean"))
+        is_kept = all(re.search(pattern, kind) for kind in kinds) or (use == "newer" and kinds[0] == "boolean")
         return written if is_kept else known
 
     def field_reader(self, field, written, use):

@@ -84,6 +84,11 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(rows, ['{"s":"a","z":0,"a":7,"big":4294967296}'])
   })
 
+  await t.test('a new member of a oneof replaces no old one when messages are merged', async () => {
+    const [first, second] = ['', 'int32 b = 2;'].map(more => proto(`message M { oneof o { int32 a = 1; ${more} } }`))
+    assert.deepEqual(await run('SELECT a, a + 1 AS n FROM t', first('0801'), second('0805 1007')), ['{"a":5,"n":6}'])
+  })
+
   await t.test('an empty list stays empty when its items get a wider type', async () => {
     const [first, second] = ['int', 'double'].map(items => orders({ type: 'array', items }))
     assert.deepEqual(await run('SELECT list_append(payment, 1) AS p, payment IS NULL AS is FROM t', first(0, 0), second(1, 0)), [

@@ -189,7 +189,10 @@ class Resolver {
       const [name, type, ...wire] = field
       const read = byNumber.get(wire[0])
       const matched = read === undefined ? null : this.#field(field, read)
-      return matched ?? [isTaken(name, wire[0]) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer), ...wire]
+      if (matched !== null) return matched
+      const own = [isTaken(name, wire[0]) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer)] as const
+      // A member of a oneof that the query does not know replaces none that it knows.
+      return this.#isWriterNewer ? [...own, wire[0]!, wire[1]!] : [...own, ...wire]
     })
     // Add the reader's new fields that are zero or empty when absent. Other new fields are NULL, like any column that a row lacks.
     const lacking = this.#isWriterNewer ? [] : fields.filter(field => !numbers.has(field[2]))
