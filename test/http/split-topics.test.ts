@@ -114,7 +114,8 @@ test('a summary has the bytes of all shards, also among many long names', async 
   await Promise.all([0, 1].map(flushed))
   const api = apiAt(urlOf(brokers[0]!))
   const others = Array.from({ length: 140 }, (_, n) => `${n}`.padEnd(249, 'x'))
-  await Promise.all(others.map(name => api.call('POST /topics', { name })))
+  // The HTTP port allows 100 connections per client.
+  for (const half of [others.slice(0, 70), others.slice(70)]) await Promise.all(half.map(name => api.call('POST /topics', { name })))
   const { topics } = await api.call('POST /topic-summaries', { topics: [...others, 'orders'] })
   assert.equal(topics.length, 141)
   assert.equal(topics.find(({ name }) => name === 'orders')!.bytes, (await api.call('GET /topics/:topic/table', { topic: 'orders' })).bytes)
