@@ -214,7 +214,7 @@ export const clusterRoutes = {
   'GET /duties': {
     id: 'listDuties',
     summary:
-      'List cluster-wide background tasks (duties), and blocked topic splits, joins and declarations; requires DESCRIBE on the cluster',
+      'List cluster-wide background tasks (duties), including blocked attempts to split a topic into shards, merge its shards or apply declarative configuration such as declared topics; requires DESCRIBE on the cluster',
     exposes: 'records',
     input: nothing,
     output: z.object({
