@@ -38,7 +38,7 @@ export function watchClusterGauges(metrics: Metrics, engine: StorageEngine, jour
   })
   const duties: Gauge<'kind' | 'state'> = new Gauge({
     name: 'bayou_duties',
-    help: 'Cluster-wide background tasks (duties), and blocked topic splits, joins and declarations, by kind and state',
+    help: 'Cluster-wide background tasks (duties) by kind and state, including blocked attempts to split a topic into shards, merge its shards or apply declarative configuration such as declared topics',
     labelNames: ['kind', 'state'],
     registers: [metrics.registry],
     collect() {
