@@ -9,7 +9,7 @@ import { startsWith } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { folded } from '../../sql-text.ts'
 import { textAt } from './compile/text-syntax.ts'
-import { aliasOf, cast, column, conjunctsOf, integer, namesIn, nodesOf, selectOf, tablesIn } from './tree.ts'
+import { aliasOf, cast, column, conjunctsOf, integer, namesIn, nodesOf, operator, selectOf, tablesIn } from './tree.ts'
 import type { Node } from './tree.ts'
 
 /** Returns a SELECT of the rejected records for each condition on a source that a rewritten query reads once. It may fail to bind. */
@@ -34,7 +34,7 @@ export function filtersOf(
       case_checks: [{ when_expr: condition, then_expr: integer(0) }],
       else_expr: integer(1),
     }
-    const rejects = { class: 'OPERATOR', type: 'OPERATOR_TRY', children: [cast(isRejected, 'BOOLEAN')] }
+    const rejects = operator('OPERATOR_TRY', cast(isRejected, 'BOOLEAN'))
     const paths = names.flatMap(path => (path.length > 1 && path[0] === folded(aliasOf(table)) ? [path, path.slice(1)] : [path]))
     return { select: { ...selectOf([column(rowName)], table), where_clause: rejects }, paths }
   })

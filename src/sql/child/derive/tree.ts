@@ -144,6 +144,10 @@ export function call(name: string, ...operands: Node[]): Node {
   }
 }
 
+export function operator(type: string, ...children: Node[]): Node {
+  return { class: 'OPERATOR', type, children }
+}
+
 export function cast(child: Node, type: string): Node {
   return {
     class: 'CAST',

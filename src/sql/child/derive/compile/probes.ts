@@ -4,7 +4,7 @@
  * failing ones, which takes a hundred times as long.
  */
 import { hiddenPrefix, rowName } from '../../../derive/plan.ts'
-import { call, column, conjunctsOf, integer } from '../tree.ts'
+import { call, column, conjunctsOf, integer, operator, selectOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 export interface Probe {
@@ -27,10 +27,8 @@ export function probesOf(query: Node, isInUnion = false): Probe[] {
     item.class === 'STAR' ? (item.replace_list ?? []).map(({ value }) => value) : { ...item, alias: '' },
   )
   const tried = [...conditions.map(condition => [condition]), values].map((all, at): Node => ({
-    class: 'OPERATOR',
-    type: 'OPERATOR_TRY',
+    ...operator('OPERATOR_TRY', call('row', ...all, integer(0))),
     alias: `${hiddenPrefix}${at}`,
-    children: [call('row', ...all, integer(0))],
   }))
   // DuckDB tries conditions in any order. So a record that one of them rejects has not failed, whatever the others make of it.
   const rejections = conditions.map((_, at) => `(${hiddenPrefix}${at} IS NOT NULL AND ${hiddenPrefix}${at}[1] IS NOT TRUE)`)
@@ -38,12 +36,6 @@ export function probesOf(query: Node, isInUnion = false): Probe[] {
   const raises = `(${tried.map(({ alias }) => `${alias} IS NULL`).join(' OR ')})`
   // In a union, a rejected record is not reported, because another part may yield a row for it.
   const fails = isInUnion ? `${raises} AND NOT ${isRejected}` : raises
-  const select = {
-    type: 'SELECT_NODE',
-    cte_map: {},
-    select_list: [column(rowName), ...tried],
-    from_table: from,
-    aggregate_handling: 'STANDARD_HANDLING',
-  }
+  const select = selectOf([column(rowName), ...tried], from)
   return [{ select, around: text => `SELECT ${rowName}, ${isRejected} FROM (${text}) WHERE ${fails}` }]
 }

@@ -3,7 +3,7 @@ import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import { lastValues } from '../../../calls.ts'
 import { elementSeparator, hiddenPrefix, textsName } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
-import { aliasOf, argumentsOf, call, cast, castTypeOf, column, integer, literalOf, nodesOf, selectOf, text } from '../tree.ts'
+import { aliasOf, argumentsOf, call, cast, castTypeOf, column, integer, literalOf, nodesOf, operator, selectOf, text } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** Functions whose first argument is a JSON document. */
@@ -47,12 +47,7 @@ export function takeLastValues(part: object): boolean {
     .flatMap(operandsOf)
     .flatMap(({ node, reads }): Node[] => (reads === 'json' ? [withoutJsonCast(node)] : []))
   const decoded = operands.filter(node => folded(node.function_name ?? '') === 'decode')
-  for (const node of decoded)
-    replace(node, {
-      class: 'OPERATOR',
-      type: 'OPERATOR_COALESCE',
-      children: [call(lastValues, structuredClone(node)), structuredClone(node)],
-    })
+  for (const node of decoded) replace(node, operator('OPERATOR_COALESCE', call(lastValues, structuredClone(node)), structuredClone(node)))
   return decoded.length > 0
 }
 
@@ -132,7 +127,7 @@ export function elementsAt(index: number): Node {
 /** The JSON in a text, or the text as a JSON string if it is no JSON. */
 export function jsonIn(value: Node): Node {
   const parsed = { ...cast(structuredClone(value), 'JSON'), try_cast: true }
-  return { class: 'OPERATOR', type: 'OPERATOR_COALESCE', children: [parsed, call('to_json', structuredClone(value))] }
+  return operator('OPERATOR_COALESCE', parsed, call('to_json', structuredClone(value)))
 }
 
 /** The text of a JSON string, or any other JSON as it is. */
