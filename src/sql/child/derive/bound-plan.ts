@@ -9,7 +9,6 @@ import { nodesOf } from './tree.ts'
 export interface BoundType {
   readonly id: string
   readonly type_info?: {
-    readonly child_type?: BoundType
     readonly child_types?: readonly { readonly first: string }[]
     readonly alias?: string
   }

@@ -81,7 +81,8 @@ async function compileOver(connection: DuckDBConnection, sql: string, given: rea
   const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
   const declarations = new Declarations(query, given)
   const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access, form)
-  const compileBy = (rewriter: Rewriter): Promise<Result> => compileTree(connection, query, rewriter, given, declarations)
+  const compileBy = async (rewriter: Rewriter): Promise<Result> =>
+    compileTree(connection, await bind(connection, query, rewriter, given), declarations)
   for (let mended = 0; ; mended++) {
     const rewriter = rewriterOf('types')
     try {
@@ -117,14 +118,8 @@ async function withTexts(
   return newest ?? (withText.passed.hasTexts ? await alike(withText) : undefined) ?? typed
 }
 
-async function compileTree(
-  connection: DuckDBConnection,
-  written: Node,
-  rewriter: Rewriter,
-  given: readonly QuerySource[],
-  { declared }: Declarations,
-): Promise<Result> {
-  const bound = await bind(connection, written, rewriter, given)
+async function compileTree(connection: DuckDBConnection, bound: Bound, { declared }: Declarations): Promise<Result> {
+  const { written, rewriter } = bound
   if (!rewriter.parts.isServed(rewriter.passed.converted))
     throw refusal('one use of a recursive part that needs both its bytes and its JSON', 'Name the part again in each expression.')
   const statement = await statementOf(connection, bound)
@@ -163,24 +158,12 @@ async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewri
   const withTypes = withSourceTypes(typed, given)
   const sqlOf = async (node: Node): Promise<string> => withTypes(await printed(connection, node))
   const rewritten = await sqlOf(tree)
-  const outputsWith = (relationOf: (source: number) => string): Promise<Output[]> =>
-    outputsOf(
-      connection,
-      over(
-        typed.map((_, at) => relationOf(at)),
-        `SELECT * FROM (${rewritten})`,
-      ),
-    )
+  const outputsWith = (relations: readonly string[]): Promise<Output[]> =>
+    outputsOf(connection, over(relations, `SELECT * FROM (${rewritten})`))
   const whole = typed.map(({ named, ...shape }) => ({ ...shape, fields: named! }))
   const empty = whole.map(shape => relationWith(shape, null))
-  const outputs = await outputsWith(at => empty[at]!)
-  const parts = partsOf(
-    outputs,
-    fieldNamesOf(
-      uses.map(use => use.shape),
-      tree,
-    ),
-  )
+  const outputs = await outputsWith(empty)
+  const parts = partsOf(outputs, fieldNamesOf(whole, tree))
   const copies = passed.copies.map(all =>
     all.map(({ name, member, ...copy }) => {
       if (name !== '' && folded(outputs[member]?.name ?? '') !== folded(name))
@@ -205,14 +188,8 @@ async function statementOf(connection: DuckDBConnection, bound: Bound) {
   const computed = [...parts.members.keys()].filter(at => !copies.every(all => all.some(({ member }) => member === at)))
   const hasMembers = parts.members.length > 0 && copies.some(all => all.length > 0)
   const texts = computed.map(at => parts.members[at]!.json)
-  const isCopiedWhole = parts.members.length === 0 && copies.every(all => all.length > 0)
-  const value = !hasMembers
-    ? isCopiedWhole
-      ? null
-      : parts.value
-    : texts.length === 0
-      ? null
-      : `concat_ws(${literal(separator)}, ${texts.join(', ')})`
+  const isCopied = hasMembers ? computed.length === 0 : parts.members.length === 0 && copies.every(all => all.length > 0)
+  const value = isCopied ? null : hasMembers ? `concat_ws(${literal(separator)}, ${texts.join(', ')})` : parts.value
   const key = rewriter.keepsKey ? null : parts.key
   const keyPlace = outputs.findIndex(({ name }) => folded(name) === 'key')
   const elements = passed.positions.size > 0 ? positionsName : elementName
@@ -277,11 +254,10 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
   // outputs that are still timestamps have only microseconds. They are collected for a warning.
   const isComputed = ({ name }: Output): boolean => !passed.copies.every(all => all.some(copy => outputs[copy.member]!.name === name))
   const inMicroseconds = uses.some((use, at) => use.hasNanos(shapes[at]!.fields))
-    ? (await outputsWith(at => relationWith(shapes[at]!, null, new Map(), uses[at]!.all))).filter(isCut).filter(isComputed)
+    ? (await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all)))).filter(isCut).filter(isComputed)
     : []
-  const widened = await outputsWith(at => relationWith({ ...shapes[at]!, fields: withDoubles(shapes[at]!.fields) }, null)).catch(
-    () => outputs,
-  )
+  const withFractions = shapes.map(shape => relationWith({ ...shape, fields: withDoubles(shape.fields) }, null))
+  const widened = await outputsWith(withFractions).catch(() => outputs)
   return {
     starred: uses.map(use => use.inStars),
     unlisted: uses.map(use => [...use.unlisted]),
