@@ -60,7 +60,6 @@ export class Rewriter {
   readonly #keyPlaces = new Set<number>()
   /** Whether a SELECT does not pass on the column `key` of its source, or a FROM renames it. */
   #losesKey = false
-  readonly #sources: readonly QuerySource[]
   readonly #functions: Functions
   /** The sources and the common table expressions that are read. */
   readonly #seen = new Set<unknown>()
@@ -74,7 +73,6 @@ export class Rewriter {
     this.#root = query
     const masked = maskedIn(query)
     const spelled = new Set([...masked, ...namesIn([...nodesOf(query)]).flatMap(path => path.map(folded))])
-    this.#sources = sources
     this.#functions = functions
     this.parts = new PartUses(query, sources, form)
     this.uses = this.parts.sources.map(source => new SourceUse(source, masked, spelled))
@@ -336,7 +334,7 @@ export class Rewriter {
 
   #sourceOf(table: Node): number {
     const path = table.qualified_name!.path!.join('\0')
-    return this.#sources.findIndex(({ paths }) => paths.some(other => other.join('\0') === path))
+    return this.parts.sources.findIndex(({ paths }) => paths.some(other => other.join('\0') === path))
   }
 }
 

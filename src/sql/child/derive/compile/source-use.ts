@@ -19,7 +19,8 @@ type Path = readonly string[]
 export const presence = `${hiddenPrefix}presence`
 
 export class SourceUse {
-  readonly #fields: readonly ValueField[]
+  /** The fields that the query may name. */
+  readonly fields: readonly ValueField[]
   /** The column paths that the query names, in lower case. */
   readonly #paths: Path[] = []
   readonly #columns: readonly Column[]
@@ -32,31 +33,20 @@ export class SourceUse {
 
   /** All fields of the source, including the extra columns that hold other types or nanoseconds (`isFurther`). */
   readonly all: readonly ValueField[]
-  readonly #seen: Seen
-  readonly #isJson: boolean
-  readonly #types: NonNullable<QuerySource['types']>
-  readonly #mixed: NonNullable<QuerySource['mixed']>
+  readonly #source: QuerySource
   readonly #masked: ReadonlySet<string>
   readonly #spelled: ReadonlySet<string>
 
   /**
    * `masked`: the names that any part of the query leaves out, replaces or renames. `spelled`: all names in the query. Both are lower case.
    */
-  constructor({ fields, seen, types = [], mixed = [] }: QuerySource, masked: ReadonlySet<string>, spelled: ReadonlySet<string>) {
-    this.all = fields
-    this.#seen = seen ?? {}
-    this.#isJson = seen !== undefined
-    this.#types = types
-    this.#mixed = mixed
+  constructor(source: QuerySource, masked: ReadonlySet<string>, spelled: ReadonlySet<string>) {
+    this.all = source.fields
+    this.#source = source
     this.#masked = masked
     this.#spelled = spelled
-    this.#fields = fields.filter(field => this.#isShown(field)).map(field => this.#pruned(field))
-    this.#columns = messageColumns(tableFields(this.#fields))
-  }
-
-  /** The fields that the query may name. */
-  get fields(): readonly ValueField[] {
-    return this.#fields
+    this.fields = this.all.filter(field => this.#isShown(field)).map(field => this.#pruned(field))
+    this.#columns = messageColumns(tableFields(this.fields))
   }
 
   has(name: string): boolean {
@@ -75,7 +65,7 @@ export class SourceUse {
     const names = new Set(excluded.map(folded))
     const isLeftOut = (field: ValueField): boolean =>
       names.has(folded(field.name)) || names.has(baseOf(field, true)) || this.#isMasked(field, true)
-    return this.#fields
+    return this.fields
       .filter(field => field.name !== keyColumn && field.name !== schemaColumn && !isFurther(field) && !isLeftOut(field))
       .map(({ name }) => name)
   }
@@ -92,7 +82,7 @@ export class SourceUse {
       if (column === undefined) return undefined
     }
     if (column === undefined || !withDescendants(column).some(isTime)) return undefined
-    if (this.#types.some(([typed]) => startsWith(typed, column.fields))) return undefined
+    if (this.#source.types?.some(([typed]) => startsWith(typed, column.fields)) === true) return undefined
     this.#exact.add(column.names[0]!)
     return column
   }
@@ -107,7 +97,7 @@ export class SourceUse {
   along(paths: readonly Path[]): ValueField[] {
     return along(
       paths.map(path => path.map(folded)),
-      this.#fields,
+      this.fields,
     )
   }
 
@@ -134,7 +124,7 @@ export class SourceUse {
     }
     const seen = path.reduce<Seen>(
       (outer, name) => (outer.keeps === 'all' ? outer : (outer.members?.find(([other]) => other === name)?.[1] ?? {})),
-      this.#seen,
+      this.#source.seen ?? {},
     )
     const typed = this.membersAt(path)
     const [isWhole, members] = [seen.keeps === 'all' && !typed.some(([name]) => name === null), keptOf(typed, seen, [])]
@@ -151,21 +141,21 @@ export class SourceUse {
 
   /** Whether the values at a path come from JSON, and not from a schema or from the query of a derived source. */
   hasTextAt(path: readonly ValueField[]): boolean {
-    return this.#isJson && !this.#hasTypeAt(path)
+    return this.#source.seen !== undefined && !this.#hasTypeAt(path)
   }
 
   /** Whether the field at a path is one of `Survey.mixed`. */
   isMixed(path: readonly ValueField[]): boolean {
-    return this.#mixed.some(written => isPathOf(path, written))
+    return this.#source.mixed?.some(written => isPathOf(path, written)) === true
   }
 
   #hasTypeAt(path: readonly ValueField[]): boolean {
-    return this.#types.some(([written]) => isPathOf(path, written))
+    return this.#source.types?.some(([written]) => isPathOf(path, written)) === true
   }
 
   get shape(): SourceShape {
     const own = ownColumns.map(({ name }) => name).filter(name => this.#paths.some(([first]) => first === folded(name)))
-    return { fields: along(this.#paths, this.#fields), own, ...(this.#exact.size > 0 && { exact: [...this.#exact] }) }
+    return { fields: along(this.#paths, this.fields), own, ...(this.#exact.size > 0 && { exact: [...this.#exact] }) }
   }
 
   /** Whether this is an extra column of a masked field. The query does not name it, so a star would let the field's values through. */
