@@ -1,7 +1,8 @@
 /** Relates typed columns to the fields that producers write. */
 import { listStep } from '../../../../storage/values/repeats.ts'
-import { fieldName, groupKind, ownerOf } from '../../../../storage/values/value-fields.ts'
+import { columnName, fieldName, groupKind, ownerOf } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
+import { folded } from '../../sql-text.ts'
 
 /** A field whose column is a text, or a list of texts. */
 export interface TextColumn {
@@ -19,6 +20,11 @@ export function isFurther({ name, field = '' }: ValueField): boolean {
 export function writtenName(column: ValueField, isTopLevel: boolean): string {
   if (column.field === undefined) return isTopLevel ? fieldName(column.name) : column.name
   return isFurther(column) ? column.field.replace(/(:timestamp)?:\w+$| nanos$/, '') : column.field
+}
+
+/** The name in lower case of the column for a field. */
+export function columnOf(field: string, isTopLevel: boolean): string {
+  return folded(columnName(field, isTopLevel))
 }
 
 /** Returns the dotted paths of the fields that any spelling fills, because their columns were named before a message had them. */

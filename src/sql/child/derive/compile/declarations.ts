@@ -7,7 +7,7 @@ import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { QuerySource } from '../../../derive/calls.ts'
 import { folded } from '../../../sql-text.ts'
 import type { Unknown } from './passed-fields.ts'
-import { itemOf, withItem } from '../typed-fields.ts'
+import { columnOf, itemOf, withItem } from '../typed-fields.ts'
 import { isLambda, isLength, unnestColumnsOf, unnestedBy } from './text-syntax.ts'
 import { aliasOf, argumentsOf, nodesOf, tablesIn } from '../tree.ts'
 import type { Node } from '../tree.ts'
@@ -37,7 +37,7 @@ export class Declarations {
   /** Declares the field that an error of the binder names, or changes its spelling in the query. Returns false if it can do neither. */
   mend(message: string, unknown: readonly Unknown[]): boolean {
     const [, quoted, name = quoted] = UNKNOWN_NAME.exec(message) ?? []
-    const isMeant = (field: ValueField): boolean => name !== undefined && isNamed(name, field.name, 1)
+    const isMeant = (field: ValueField): boolean => name !== undefined && columnOf(name, false) === folded(field.name)
     return this.#restore(isMeant) || this.#mendName(message, name, unknown) || this.#restore(() => true)
   }
 
@@ -59,7 +59,8 @@ export class Declarations {
     const before = JSON.stringify(this.sources.map(({ fields }) => fields))
     for (const { source, known, rest, written } of unknown.filter(one => folded(one.rest[0]!) === folded(name))) {
       const [path, { fields, blanks = [] }] = [[...known, ...rest], this.sources[source]!]
-      const blank = blanks.find(one => one.path.length === path.length && one.path.every((field, at) => isNamed(field, path[at]!, at)))
+      const isAt = (field: string, at: number): boolean => columnOf(field, at === 0) === folded(path[at]!)
+      const blank = blanks.find(one => one.path.length === path.length && one.path.every(isAt))
       const isValid = path.every((one, at) => columnName(one, at === 0) === one)
       // The cast of a top-level field may be outside its subquery, or in another part of a union.
       const isCast = casts.some(
@@ -116,10 +117,6 @@ export class Declarations {
     }
     return before !== JSON.stringify(this.#query)
   }
-}
-
-function isNamed(field: string, column: string, depth: number): boolean {
-  return folded(columnName(field, depth === 0)) === folded(column)
 }
 
 /** `written` has the producer's names for `path`. Without them, any spelling fills the columns. */

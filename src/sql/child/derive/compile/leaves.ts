@@ -8,7 +8,7 @@ import { duckdb } from '../../duckdb.ts'
 import { leavesOf } from './outputs.ts'
 import type { Output, RecordParts } from './outputs.ts'
 import { keyOf } from './part-uses.ts'
-import { isFurther, writtenName } from '../typed-fields.ts'
+import { isFurther, itemOf, writtenName } from '../typed-fields.ts'
 
 interface Source {
   readonly fields: readonly ValueField[]
@@ -65,6 +65,6 @@ function writtenBelow(fields: readonly ValueField[], path: readonly string[], co
 function membersOf(field: ValueField | undefined): readonly ValueField[] {
   if (typeof field?.type !== 'object') return []
   if (groupKind(field.type) === 'struct') return field.type
-  const inner = (field.type[0]!.type as readonly ValueField[]).at(-1)!
+  const inner = itemOf(field.type)
   return groupKind(field.type) === 'list' ? membersOf(inner) : [{ name: '*', type: inner.type }]
 }

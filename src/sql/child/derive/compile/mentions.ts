@@ -1,9 +1,9 @@
 /** What a query does with each name, as far as its syntax tells before any field is known. */
-import { columnName } from '../../../../../storage/values/value-fields.ts'
 import { folded } from '../../../sql-text.ts'
 import { isLength, parametersIn, unnestedBy } from './text-syntax.ts'
 import { argumentsOf, changedBy, literalOf, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
+import { columnOf } from '../typed-fields.ts'
 
 /** Names are those of columns, in lower case. A name counts wherever it is in the query. */
 export interface Mentions {
@@ -32,7 +32,7 @@ const EXTRACTS = new Set(['STRUCT_EXTRACT', 'ARRAY_EXTRACT'])
 export function mentionsIn(query: Node): Mentions {
   const nodes = [...nodesOf(query)]
   const setOf = (names: readonly (string | undefined)[]): Set<string> =>
-    new Set(names.flatMap(name => (name === undefined ? [] : folded(columnName(name, false)))))
+    new Set(names.flatMap(name => (name === undefined ? [] : columnOf(name, false))))
   const partsOf = (node: Node): Node[] =>
     EXTRACTS.has(node.type!) ? node.children! : folded(node.function_name ?? '') === 'struct_extract' ? argumentsOf(node) : []
   const lastOf = (node: Node | undefined): string | undefined => node && (node.column_names?.at(-1) ?? literalOf(partsOf(node)[1])?.text)

@@ -1,5 +1,5 @@
 /** Tracks which columns a query uses of one source. Only these are ever shown to DuckDB. */
-import { columnName, groupKind, keyColumn, ownerOf, schemaColumn } from '../../../../../storage/values/value-fields.ts'
+import { groupKind, keyColumn, ownerOf, schemaColumn } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { QuerySource, Seen } from '../../../derive/calls.ts'
 import { hiddenPrefix } from '../../../derive/plan.ts'
@@ -11,7 +11,7 @@ import { isTime, nanosOf } from '../nanoseconds.ts'
 import { keyOf } from '../readings.ts'
 import { columnsOf, ownColumns, tableFields } from '../relations.ts'
 import { refusal } from '../tree.ts'
-import { isFurther, writtenName } from '../typed-fields.ts'
+import { columnOf, isFurther, itemOf, writtenName } from '../typed-fields.ts'
 
 type Path = readonly string[]
 
@@ -186,7 +186,7 @@ function membersOf(types: readonly ValueField['type'][], isTopLevel = false): Me
   const entriesOf = (type: ValueField['type']): (readonly [string | null, ValueField['type']])[] => {
     if (typeof type === 'string') return []
     if (groupKind(type) === 'struct') return type.map(field => [writtenName(field, isTopLevel), field.type])
-    const inner = (type[0]!.type as readonly ValueField[]).at(-1)!.type
+    const inner = itemOf(type).type
     return groupKind(type) === 'list' ? entriesOf(inner) : [[null, inner]]
   }
   return Array.from(
@@ -200,7 +200,7 @@ function membersOf(types: readonly ValueField['type'][], isTopLevel = false): Me
 
 /** The name in lower case of the first column of its field: `price` for `price_string` and for `Price_2`. */
 function baseOf(field: ValueField, isTopLevel: boolean): string {
-  return folded(columnName((ownerOf(field) ?? field.name).replace(/:\w+$| nanos$/, ''), isTopLevel))
+  return columnOf((ownerOf(field) ?? field.name).replace(/:\w+$| nanos$/, ''), isTopLevel)
 }
 
 /** A struct keeps only the fields that the paths lead to, unless one ends at it. */

@@ -8,14 +8,12 @@ import { encodeBatch } from '../../../../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../../../../protocol/records/record.ts'
 import { jsonOrUndefined } from '../../../../../storage/json/json-or-undefined.ts'
 import { idEnd } from '../../../../../storage/values/schema/schema-ids.ts'
-import { columnName } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { Seen, Survey } from '../../../derive/calls.ts'
-import { folded } from '../../../sql-text.ts'
 import { mentionsIn } from './mentions.ts'
 import type { Mentions } from './mentions.ts'
 import { parsed } from '../tree.ts'
-import { textColumnsIn } from '../typed-fields.ts'
+import { columnOf, textColumnsIn } from '../typed-fields.ts'
 import type { TextColumn } from '../typed-fields.ts'
 
 type JsonObject = Record<string, unknown>
@@ -91,7 +89,7 @@ export async function survey(
   const [mentions, documents, root] = [mentionsIn(await parsed(connection, sql)), documentsIn(readFileSync(file)), new Place()]
   if (documents.length === 0) return null
   const budget = { places: PLACES_MAX, typed: TYPED_MAX }
-  const isNamed = (name: string, depth: number): boolean => mentions.names.has(columnOf(name, depth))
+  const isNamed = (name: string, depth: number): boolean => mentions.names.has(columnOf(name, depth === 0))
   const add = (place: Place, value: unknown, depth: number, isElement = false): void => {
     if (Array.isArray(value)) {
       place.hasLists = true
@@ -122,11 +120,11 @@ export async function survey(
   let isCut = false
   const cutOf = (place: Place, path: readonly string[], hasAll: boolean): Cut => {
     const members = new Map<string, Cut>()
-    const isStarred = path.length === 0 ? mentions.hasStar : mentions.whole.has(columnOf(path.at(-1)!, path.length - 1))
-    isCut ||= place.isMap && (path.length === 0 ? isStarred : mentions.starred.has(columnOf(path.at(-1)!, path.length - 1)))
+    const isStarred = path.length === 0 ? mentions.hasStar : mentions.whole.has(columnOf(path.at(-1)!, path.length === 1))
+    isCut ||= place.isMap && (path.length === 0 ? isStarred : mentions.starred.has(columnOf(path.at(-1)!, path.length === 1)))
     if (!hasAll && isStarred && path.length > 0 && place.size <= budget.typed) [hasAll, budget.typed] = [true, budget.typed - place.size]
     for (const [name, member] of place.members) {
-      const [column, isWanted] = [columnOf(name, path.length), (hasAll || isStarred) && !place.isMap]
+      const [column, isWanted] = [columnOf(name, path.length === 0), (hasAll || isStarred) && !place.isMap]
       const isMentioned = mentions.names.has(column)
       if (isMentioned && member.isBlank) blanks.push({ path: [...path, name], isList: member.hasLists })
       const isOpen = (isMentioned || (hasAll && isWanted)) && opens(member, column, mentions)
@@ -138,7 +136,7 @@ export async function survey(
       if ((isMentioned || isWanted) && !member.isBlank) members.set(name, cut)
     }
     // An object needs a member with a value to get a struct, to which the query can add those that it declares.
-    const isEntered = path.length > 0 && mentions.entered.has(columnOf(path.at(-1)!, path.length - 1))
+    const isEntered = path.length > 0 && mentions.entered.has(columnOf(path.at(-1)!, path.length === 1))
     const filled = [...place.members].filter(([, member]) => !member.isBlank)
     if (isEntered && filled.length > 0 && !filled.some(([name]) => members.has(name))) members.set(filled[0]![0], closed)
     return { isOpen: members.size > 0 || !place.hasObjects || place.hasElements, members }
@@ -162,7 +160,7 @@ function opens(place: Place, column: string, mentions: Mentions): boolean {
 }
 
 function isTaken({ members }: Place, { taken }: Mentions): boolean {
-  return members.keys().some(name => taken.has(columnOf(name, 1)))
+  return members.keys().some(name => taken.has(columnOf(name, false)))
 }
 
 /** Empty values become null, and so do the scalars at an open place, so that they have no vote on its type. */
@@ -217,8 +215,4 @@ function isWithin(value: unknown, depth: number): boolean {
 
 function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-function columnOf(field: string, depth: number): string {
-  return folded(columnName(field, depth === 0))
 }

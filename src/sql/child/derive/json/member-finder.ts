@@ -13,9 +13,8 @@ import {
 import { closingQuote, foundNumber } from '../../../../../storage/values/json/json-text.ts'
 import { KnownText } from '../../../../../storage/values/known-text.ts'
 import { valueLimits } from '../../../../../storage/values/layout/wire-input.ts'
-import { columnName } from '../../../../../storage/values/value-fields.ts'
 import type { Members } from '../../../derive/plan.ts'
-import { folded } from '../../../sql-text.ts'
+import { columnOf } from '../typed-fields.ts'
 import { plainSlack, skipPlain } from './plain-text.ts'
 
 /** A field of the messages. */
@@ -54,7 +53,7 @@ export class Field {
     if (this.members.has(name)) return this.members.get(name)!
     const member = new Field((this.path === '' ? '' : `${this.path}.`) + (name ?? '*'), this.#unspelledPaths, name ?? '*')
     this.members.set(name, member)
-    if (this.#unspelledPaths.has(member.path)) this.unspelled.set(this.columnOf(name!), member)
+    if (this.#unspelledPaths.has(member.path)) this.unspelled.set(columnOf(name!, this.path === ''), member)
     return member
   }
 
@@ -65,10 +64,6 @@ export class Field {
   withMembers(all: Members): this {
     for (const [name, below = []] of all) this.member(name).withMembers(below)
     return this
-  }
-
-  columnOf(member: string): string {
-    return folded(columnName(member, this.path === ''))
   }
 }
 
@@ -149,7 +144,7 @@ export class MemberFinder {
     if (nameEnd === 0) return undefined
     const found = this.#find(parent, start, nameEnd)
     if (found !== undefined) return (parent.usual[place] = found)
-    const other = parent.unspelled.size === 0 ? undefined : parent.unspelled.get(parent.columnOf(this.nameAt(start, nameEnd)))
+    const other = parent.unspelled.size === 0 ? undefined : parent.unspelled.get(columnOf(this.nameAt(start, nameEnd), parent.path === ''))
     if (other === undefined && place < OTHERS_MAX) parent.others[place] ??= new KnownText(this.bytes.subarray(start, nameEnd))
     this.isExact = false
     return other
