@@ -135,16 +135,10 @@ export class Follower implements Supervised {
     const plan = await this.#checkedPlan()
     const writer = await StepWriter.open(writing, this.#topic.id, broker.config['transaction.max.timeout.ms'])
     const sources: Source[] = []
-    for (const [index, source] of this.#derivation.sources.entries()) {
-      const topic = this.#sources[index]!
+    for (const [index, topic] of (this.#sources as readonly TopicRecord[]).entries()) {
       const evaluator = new Evaluator(plan, index, topic.id, broker.engine.layouts, broker.config)
-      sources.push({
-        topic,
-        evaluator,
-        shape: plan.sources[index]!,
-        failuresInARow: 0,
-        positions: await positionsOf(reading, this.#topic.id, source, topic, true),
-      })
+      const positions = await positionsOf(reading, this.#topic, topic, true)
+      sources.push({ topic, evaluator, shape: plan.sources[index]!, failuresInARow: 0, positions })
     }
     const reader = (this.#reader = new SourceReader(reading.kafka, this.#topic.name, sources))
     const run = processes.runnerFor(signal)
@@ -257,10 +251,10 @@ export class Follower implements Supervised {
 
   #noted({ topic, shape }: Source, before: LeftOut | undefined, notes: Notes | undefined): LeftOut | undefined {
     if (notes === undefined || notes.leftOut === 0) return before
-    const { config, env } = this.#parts.broker
-    const note = presentNote(before, shape, this.#topic, config, env.clock.now())
+    const { broker } = this.#parts
+    const note = presentNote(before, shape, this.#topic, broker)
     const hasNews = note === undefined || notes.fields.some(name => this.notes[topic.id]?.fields.includes(name) !== true)
-    return withStep(note, shape, hasNews ? notes : { ...notes, examples: [] }, env.clock.now())
+    return withStep(note, shape, hasNews ? notes : { ...notes, examples: [] }, broker.env.clock.now())
   }
 
   /** Evaluates the records, and retries with fewer while they exceed the SQL limits. Throws StopError if a single record exceeds them. */

@@ -1,5 +1,4 @@
 /** Reads the last entries of a derived topic's errors topic, and explains them from the source records that the caller may read. */
-import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
 import type { TopicId } from '../../../../storage/types.ts'
@@ -18,12 +17,7 @@ import { shownFailure, tryRecords } from './trial.ts'
 /** Offsets to read per wanted entry: a transaction marker may follow each entry, and aborted transactions use up further offsets. */
 const OFFSETS_PER_ENTRY = 4
 
-export async function lastFailures(
-  topic: TopicRecord,
-  derivation: Derivation,
-  limit: number,
-  context: BrokerContext,
-): Promise<DerivedFailure[]> {
+export async function lastFailures(topic: TopicRecord, limit: number, context: BrokerContext): Promise<DerivedFailure[]> {
   const { caller, parts } = context
   const entries = await lastEntries(topic, limit, context)
   const failures = entries.map(({ source, sourcePartition: partition, sourceOffset: offset, kind, field }) =>
@@ -31,7 +25,7 @@ export async function lastFailures(
   )
   const explainable = entries.flatMap((entry, at) => {
     const [index, source] = [
-      derivation.sources.findIndex(({ id }) => id === entry.sourceId),
+      topic.derivation!.sources.findIndex(({ id }) => id === entry.sourceId),
       parts.broker.topics.byId(entry.sourceId as TopicId),
     ]
     const isReadable = source !== null && index >= 0 && caller.may(onTopic('READ', source.name))
@@ -39,9 +33,9 @@ export async function lastFailures(
   })
   // DuckDB's messages may quote the query, so details need the right to see the topic's configs.
   if (explainable.length === 0 || !caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))) return failures
-  const plan = planOf(derivation)
+  const plan = planOf(topic.derivation!)
   await inJob(context, async job => {
-    await assertFaithful(derivation, work => work(job))
+    await assertFaithful(topic.derivation!, work => work(job))
     for (const { failure, index, source } of explainable) {
       const range = { partition: failure.partition, from: failure.offset, to: failure.offset + 1 }
       const [again] = (await tryRecords({ job, plan, target: topic }, index, source, [range], context)).failures

@@ -31,7 +31,7 @@ export async function fieldWarnings(
   positions: readonly (readonly Position[])[],
   context: BrokerContext,
 ): Promise<string[]> {
-  const { caller, parts, clock } = context
+  const { caller, parts } = context
   const [plan, again] = [planOf(topic.derivation!), `Set the query again with bayou derive alter ${topic.name}`]
   const mayLoseParts = plan.isChecked !== true && /\b(key|headers)\b/i.test(topic.derivation!.sql)
   const review = mayLoseParts ? await ifPossible(context, run => reviewOf(topic.derivation!, run)) : undefined
@@ -43,7 +43,7 @@ export async function fieldWarnings(
     ]
   for (const [at, { id, name }] of topic.derivation!.sources.entries()) {
     const [source, { leftOut, fields, hidden }] = [parts.broker.topics.byId(id), notes[id] ?? noNotes]
-    const stored = positions[at]!.flatMap(one => presentNote(one.leftOut, plan.sources[at]!, topic, parts.broker.config, clock.now()) ?? [])
+    const stored = positions[at]!.flatMap(one => presentNote(one.leftOut, plan.sources[at]!, topic, parts.broker) ?? [])
     const [records = 0, earlier = 0] = (['records', 'earlier'] as const).map(part => stored.reduce((sum, note) => sum + note[part], 0))
     const [shown, names] = [source?.name ?? name, new Set<string>()]
     // A leader of an earlier release has its count only in memory.

@@ -84,15 +84,14 @@ export async function failureWarnings(topics: readonly TopicRecord[], context: B
 }
 
 /** Counts with the owner's rights, because a reader needs no right on the sources. Returns null if the number is not known. */
-async function failedIn({ id, derivation, derivedFrom = [] }: TopicRecord, context: BrokerContext): Promise<number | null> {
-  const asOwner = { ...context, kafka: connectAs(id, derivation!, context.parts) }
+async function failedIn(topic: TopicRecord, context: BrokerContext): Promise<number | null> {
+  const asOwner = { ...context, kafka: connectAs(topic.id, topic.derivation!, context.parts) }
   try {
     let sum = 0
-    for (const sourceId of derivedFrom) {
+    for (const sourceId of topic.derivedFrom ?? []) {
       const source = context.parts.broker.topics.byId(sourceId)
       if (source === null) return null
-      for (const { failed } of await positionsOf(asOwner, id, { id: sourceId, name: source.name, skipBelow: [] }, source, false))
-        sum += failed
+      for (const { failed } of await positionsOf(asOwner, topic, source, false)) sum += failed
     }
     return sum
   } catch (error) {

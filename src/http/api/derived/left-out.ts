@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { losesRows } from '../../../../storage/retention-rule.ts'
-import type { Config } from '../../../config/settings.ts'
+import type { Broker } from '../../../api/common/services.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
 import type { SourceShape } from '../../../sql/derive/plan.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
@@ -24,14 +24,8 @@ export interface LeftOut {
 export const EXAMPLES_MAX = 10
 
 /** Returns a note as it applies to the present query, or undefined if retention has deleted its rows. */
-export function presentNote(
-  note: LeftOut | undefined,
-  shape: SourceShape,
-  topic: TopicRecord,
-  config: Config,
-  nowMs: number,
-): LeftOut | undefined {
-  if (note === undefined || nowMs - note.atMs > keptMsOf(topic, config)) return undefined
+export function presentNote(note: LeftOut | undefined, shape: SourceShape, topic: TopicRecord, broker: Broker): LeftOut | undefined {
+  if (note === undefined || broker.env.clock.now() - note.atMs > keptMsOf(topic, broker)) return undefined
   const stars = starsOf(shape)
   return note.stars === stars ? note : { ...note, stars, records: 0, earlier: note.earlier + note.records, examples: [] }
 }
@@ -49,7 +43,7 @@ function starsOf({ stars, copies }: SourceShape): string {
   return hash('sha256', JSON.stringify([stars, copies]), 'base64url').slice(0, 8)
 }
 
-function keptMsOf({ configs }: TopicRecord, config: Config): number {
+function keptMsOf({ configs }: TopicRecord, { config }: Broker): number {
   const rule = logConfigOf(configs, config)
   const limits = [rule.retention?.ms ?? -1, rule.tableRetentionMs ?? 0]
   return !losesRows(rule) || limits.some(limit => limit < 0) ? Infinity : Math.max(...limits)

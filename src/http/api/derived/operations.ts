@@ -51,26 +51,23 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
 
   'POST /derived-topic-trials': (input, context) => withApiErrors(() => dryRun(input, context)),
 
-  'GET /derived-topics/:topic': async ({ topic }, context) => await statusOf((await derivedNamed(topic, context)).topic, context),
+  'GET /derived-topics/:topic': async ({ topic }, context) => await statusOf(await derivedNamed(topic, context), context),
 
   'GET /derived-topics/:topic/errors': ({ topic: name, limit }, context) =>
-    withApiErrors(async () => {
-      const { topic, derivation } = await derivedNamed(name, context)
-      return { failures: await lastFailures(topic, derivation, limit, context) }
-    }),
+    withApiErrors(async () => ({ failures: await lastFailures(await derivedNamed(name, context), limit, context) })),
 
   'PATCH /derived-topics/:topic': (input, context) => withApiErrors(() => alter(input, context)),
 
   async 'POST /derived-topics/:topic/pause'({ topic: name }, context) {
-    const { topic } = await derivedNamed(name, context)
+    const topic = await derivedNamed(name, context)
     const pause = (current: Derivation): Derivation => (current.state === 'paused' ? current : inState(current, 'paused'))
     return await statusOf(await change(topic, pause, 'paused', context), context)
   },
 
   async 'POST /derived-topics/:topic/resume'({ topic: name, skipLost }, context) {
-    const { topic, derivation } = await derivedNamed(name, context)
+    const topic = await derivedNamed(name, context)
     const starts = new Map<TopicId, number[]>()
-    for (const { id, name: sourceName } of derivation.sources) {
+    for (const { id, name: sourceName } of topic.derivation!.sources) {
       const source = context.parts.broker.topics.byId(id)
       if (source === null)
         throw new ApiError(
@@ -92,7 +89,7 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
   },
 
   async 'DELETE /derived-topics/:topic'({ topic }, context) {
-    await change((await derivedNamed(topic, context)).topic, () => null, 'detached', context)
+    await change(await derivedNamed(topic, context), () => null, 'detached', context)
     return {}
   },
 }
@@ -142,7 +139,7 @@ async function dryRun(input: Checked<'POST /derived-topic-trials'>, context: Bro
   if (alters !== undefined && (input.partitions !== undefined || Object.keys(input.configs).length > 0))
     throw invalid('alters: the topic keeps its partitions and configs, so give neither')
   if (alters !== undefined) context.caller.require(onTopic('DESCRIBE_CONFIGS', alters), 'a dry run of alter')
-  const topic = alters === undefined ? null : (await derivedNamed(alters, context)).topic
+  const topic = alters === undefined ? null : await derivedNamed(alters, context)
   return await inJob(context, async job => {
     const definition = await define(job, sql, context)
     const shape =
@@ -158,7 +155,7 @@ async function dryRun(input: Checked<'POST /derived-topic-trials'>, context: Bro
 async function alter({ topic: name, sql, from, onError, skipFiltered }: Checked<'PATCH /derived-topics/:topic'>, context: BrokerContext) {
   if (sql === undefined && skipFiltered !== undefined) throw invalid('skipFiltered is set together with a query: give sql too')
   if (sql === undefined && onError === undefined) throw invalid('give sql or onError')
-  const { topic } = await derivedNamed(name, context)
+  const topic = await derivedNamed(name, context)
   if (sql !== undefined) requireWrites(name, context)
   const definition = sql === undefined ? null : await inJob(context, job => define(job, sql, context))
   const shape = definition && checkedAlteration(topic, definition, skipFiltered, context)
@@ -253,13 +250,13 @@ async function change(
   return changed
 }
 
-async function derivedNamed(name: string, { parts: { broker } }: BrokerContext): Promise<{ topic: TopicRecord; derivation: Derivation }> {
+async function derivedNamed(name: string, { parts: { broker } }: BrokerContext): Promise<TopicRecord> {
   await broker.leaders.refresh('derived topics')
   const topic = broker.topics.byName(name)
   if (topic === null) throw new ApiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', `topic ${name}: it does not exist`)
   const derivation = derivationIn(broker.journal.state, topic)
   if (derivation instanceof ApiError) throw derivation
-  return { topic, derivation }
+  return topic
 }
 
 async function statusOf(topic: TopicRecord, context: BrokerContext): Promise<DerivedTopic> {

@@ -1,7 +1,7 @@
 /** How far a derived topic has read. This is stored in the offsets of its consumer group, which are committed together with its rows. */
 import { KafkaError } from '../../../../protocol/errors.ts'
 import { OffsetFetch } from '../../../../protocol/messages/09-offset-fetch.ts'
-import type { Derivation, DerivationSource } from '../../../../storage/journal/derivations.ts'
+import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
 import type { TopicId } from '../../../../storage/types.ts'
@@ -44,18 +44,14 @@ export function metadataOf(sourceId: TopicId, { failed, leftOut }: Position): st
  * Returns the position in each partition of a source. With `isStable`, waits for the end of an open transaction in which the derived topic
  * commits offsets. Throws ApiError.
  */
-export async function positionsOf(
-  context: Asking,
-  topicId: TopicId,
-  { id, skipBelow }: DerivationSource,
-  { name, partitions }: TopicRecord,
-  isStable: boolean,
-): Promise<Position[]> {
+export async function positionsOf(context: Asking, topic: TopicRecord, source: TopicRecord, isStable: boolean): Promise<Position[]> {
+  const { id, name, partitions } = source
+  const skipBelow = topic.derivation!.sources.find(one => one.id === id)?.skipBelow ?? []
   const partitionIndexes = Array.from({ length: partitions }, (_, partition) => partition)
-  const request = { groupId: derivedIdOf(topicId), topics: [{ name, partitionIndexes }], requireStable: isStable }
+  const request = { groupId: derivedIdOf(topic.id), topics: [{ name, partitionIndexes }], requireStable: isStable }
   const response = await ask(context, OffsetFetch, 7, request, UNTIL_STABLE)
   check(response, 'its offsets')
-  const answers = new Map(response.topics.flatMap(topic => topic.partitions).map(one => [one.partitionIndex, one]))
+  const answers = new Map(response.topics.flatMap(one => one.partitions).map(one => [one.partitionIndex, one]))
   return partitionIndexes.map(partition => {
     const answer = answers.get(partition)!
     check(answer, `topic ${name}`)

@@ -103,7 +103,7 @@ async function progressIn(
   try {
     const places = Array.from({ length: record.partitions }, (_, partition) => ({ topic: record.name, partition }))
     const ends = await offsetsAt(asOwner, places, LATEST, { isCommitted: true })
-    const positions = await positionsOf(asOwner, topic.id, source, record, false)
+    const positions = await positionsOf(asOwner, topic, record, false)
     const lag = positions.reduce((sum, { offset }, partition) => sum + Math.max(0, ends[partition]! - offset), 0)
     return { name: record.name, lag, failed: positions.reduce((sum, { failed }) => sum + failed, 0), positions }
   } catch (error) {
