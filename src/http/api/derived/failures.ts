@@ -2,17 +2,15 @@
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
 import type { TopicId } from '../../../../storage/types.ts'
-import { assertFaithful } from '../../../sql/derive/earlier-plans.ts'
 import { errorsTopicOf } from '../../../sql/derive/origin.ts'
 import type { ErrorEntry } from '../../../sql/derive/origin.ts'
-import { planOf } from '../../../sql/derive/plan.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import type { DerivedFailure } from '../contract/derived.ts'
 import { boundsOf } from '../kafka/partitions.ts'
 import { Scan } from '../kafka/scan.ts'
 import { inJob } from './define.ts'
-import { shownFailure, tryRecords } from './trial.ts'
+import { shownFailure, storedTrial, tryRecords } from './trial.ts'
 
 /** Offsets to read per wanted entry: a transaction marker may follow each entry, and aborted transactions use up further offsets. */
 const OFFSETS_PER_ENTRY = 4
@@ -33,12 +31,11 @@ export async function lastFailures(topic: TopicRecord, limit: number, context: B
   })
   // DuckDB's messages may quote the query, so details need the right to see the topic's configs.
   if (explainable.length === 0 || !caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))) return failures
-  const plan = planOf(topic.derivation!)
   await inJob(context, async job => {
-    await assertFaithful(topic.derivation!, work => work(job))
+    const trial = await storedTrial(job, topic)
     for (const { failure, index, source } of explainable) {
       const range = { partition: failure.partition, from: failure.offset, to: failure.offset + 1 }
-      const [again] = (await tryRecords({ job, plan, target: topic }, index, source, [range], context)).failures
+      const [again] = (await tryRecords(trial, index, source, [range], context)).failures
       if (again?.kind === failure.kind) failure.detail = again.detail ?? null
     }
   })

@@ -3,7 +3,7 @@ import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { NOTED_FIELDS_MAX, noNotes } from '../../../sql/derive/calls.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
-import { assertFaithful, reviewOf } from '../../../sql/derive/earlier-plans.ts'
+import { reviewOf } from '../../../sql/derive/earlier-plans.ts'
 import type { RunJob } from '../../../sql/derive/evaluator.ts'
 import { lostPartWarning } from '../../../sql/derive/forms.ts'
 import { passesBytes, planOf } from '../../../sql/derive/plan.ts'
@@ -14,7 +14,7 @@ import { ApiError } from '../contract/api-error.ts'
 import { inJob } from './define.ts'
 import { EXAMPLES_MAX, presentNote } from './left-out.ts'
 import type { Position } from './progress.ts'
-import { tryRecords } from './trial.ts'
+import { storedTrial, tryRecords } from './trial.ts'
 
 /** A status waits this long for a process of SQL, and then goes without what that would find. */
 const SQL_WAIT_MS = 5000
@@ -78,15 +78,9 @@ async function namesIn(
   if (unread.length > 0)
     await ifPossible(context, run =>
       run(async job => {
-        await assertFaithful(derivation, work => work(job))
+        const trial = await storedTrial(job, topic)
         for (const [partition, from] of unread) {
-          const { notes } = await tryRecords(
-            { job, plan: planOf(derivation), target: topic },
-            index,
-            source,
-            [{ partition, from, to: from + 1 }],
-            context,
-          )
+          const { notes } = await tryRecords(trial, index, source, [{ partition, from, to: from + 1 }], context)
           known.set(keyOf([partition, from]), notes.fields)
         }
       }),
