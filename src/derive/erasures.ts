@@ -150,14 +150,10 @@ export class DerivedErasures {
     const fingerprints = await leaveFingerprints(name, { state, positions }, { store, env, parquet, signal })
     const losses = await this.#lossesOf(source, signal)
     const kept = [
-      ...(losses.length === 0
-        ? []
-        : gapsIn([topic], `whose records had left ${source.topic} before, by ${losses.join(', or ')}`, ancestry)),
-      ...(wanted.sources.keys().every(id => id === source.topicId)
-        ? []
-        : gapsIn([topic], `whose records a restore of ${source.topic} has not brought back`, ancestry)),
-      ...(keepsTombstones ? gapsIn([topic], TOMBSTONES, ancestry) : []),
-    ]
+      losses.length > 0 && `whose records had left ${source.topic} before, by ${losses.join(', or ')}`,
+      wanted.sources.keys().some(id => id !== source.topicId) && `whose records a restore of ${source.topic} has not brought back`,
+      keepsTombstones && TOMBSTONES,
+    ].flatMap(which => (which === false ? [] : gapsIn([topic], which, ancestry)))
     const gaps = [
       ...notesOf(kept),
       ...(currentTableOf(topic) === null

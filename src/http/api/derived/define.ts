@@ -36,6 +36,7 @@ import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
 import { areChanges, hasDroppedDeletes, hasLostChanges, hasStates } from './deletes.ts'
 import { examplesOf } from './examples.ts'
+import { typesIn } from './query-types.ts'
 import { sourceTypesOf } from './source-types.ts'
 
 export interface Definition {
@@ -118,7 +119,9 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
       )
     const used = messageColumns(tableFields(sources[at]!.named ?? sources[at]!.fields))
     warnings.push(...defaultWarnings(topic.name, used, namedValues, typed[at]!.messages))
-    const times = typed[at]!.isTextInSql ? timesIn(sources[at]!.fields) : []
+    const times = typed[at]!.isTextInSql
+      ? typesIn(sources[at]!.fields).flatMap(([path, type]) => (/^(timestamp|date)$/.test(type) ? path : []))
+      : []
     if (times.length > 0)
       warnings.push(
         `Expressions see ${times.slice(0, LISTED_MAX).join(', ')} of ${topic.name} as dates or as times in UTC. In SQL they are texts, unless the topic has bayou.value.format=auto, so the results may differ.`,
@@ -141,12 +144,6 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const topics = named.map(({ topic }) => topic)
   const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.found.fields))
   return { plan, sources: topics, fields: typed.map(({ found }) => found.fields), deleting, findings, warnings }
-}
-
-function timesIn(fields: readonly ValueField[], parent = ''): string[] {
-  return fields.flatMap(({ name, type }) =>
-    typeof type === 'object' ? timesIn(type, `${parent}${name}.`) : type === 'timestamp' || type === 'date' ? parent + name : [],
-  )
 }
 
 function starWarning(topic: string, columns: readonly string[]): string {

@@ -7,13 +7,8 @@ import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan, SourceShape } from '../../../sql/derive/plan.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
+import type { Definition } from './define.ts'
 import { passesMessages, rowFieldsOf } from './row-fields.ts'
-
-interface NextQuery {
-  readonly plan: Plan
-  /** The typed columns of each source. */
-  readonly fields: readonly (readonly ValueField[])[]
-}
 
 export interface Impact {
   /** Warnings for the descendants that read a field which the new query drops, or whose type it changes. */
@@ -25,7 +20,7 @@ export interface Impact {
 const FORMER_MAX = 200
 const LISTED_MAX = 20
 
-export function impactOf(topic: TopicRecord, definition: NextQuery, { caller, parts }: BrokerContext): Impact {
+export function impactOf(topic: TopicRecord, definition: Definition, { caller, parts }: BrokerContext): Impact {
   const [plan, readers] = [planOf(topic.derivation!), readersOf(topic, parts.broker.journal.state)]
   const [before, after] = [kindsOf(plan), kindsOf(definition.plan)]
   const written = after ?? (passesMessages(definition.plan) ? new Set(definition.fields.flatMap(fields => pathsIn(fields))) : null)

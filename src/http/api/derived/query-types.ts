@@ -148,14 +148,17 @@ export function hintsText(hints: readonly (readonly [string, string])[], text = 
   )
 }
 
+/** Returns the dotted path and the type of each field, at all levels. */
+export function typesIn(fields: readonly UsedField[] = [], parent = ''): [path: string, type: string][] {
+  return fields.flatMap(({ name, type, isDecoded }) =>
+    typeof type === 'string'
+      ? [[parent + name, isDecoded === true ? 'json' : type]]
+      : [[parent + name, groupKind(type)], ...typesIn(type, `${parent}${name}.`)],
+  )
+}
+
 /** Warns of each field that the expressions of a new query read as another type than those of the topic's present query. */
 export function retypedWarnings({ derivation }: TopicRecord, { plan, sources }: Definition): string[] {
-  const typesIn = (fields: readonly UsedField[] = [], parent = ''): [path: string, type: string][] =>
-    fields.flatMap(({ name, type, isDecoded }) =>
-      typeof type === 'string'
-        ? [[parent + name, isDecoded === true ? 'json' : type]]
-        : [[parent + name, groupKind(type)], ...typesIn(type, `${parent}${name}.`)],
-    )
   // The type of a copy counts only if it may be a recursive part, which an earlier release has copied as Base64.
   const readBy = (shape?: SourceShape) =>
     new Map([...typesIn(shape?.named).filter(([, type]) => /binary|json/.test(type)), ...typesIn(shape?.fields)])
