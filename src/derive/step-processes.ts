@@ -4,6 +4,7 @@
  * other slow topics. Neither process runs while no topic has records to evaluate.
  */
 import type { Clock } from '../../storage/env.ts'
+import { withTimeout, within } from '../../storage/tasks/timeout.ts'
 import type { Config } from '../config/settings.ts'
 import { UpsertProcess } from '../current/upsert-process.ts'
 import type { RunJob } from '../sql/derive/evaluator.ts'
@@ -63,13 +64,8 @@ export class StepProcesses {
    * their writes.
    */
   async gathered(): Promise<void> {
-    if (this.#last === null) return
-    const { promise, resolve } = Promise.withResolvers<unknown>()
-    const timer = this.#clock.schedule(GATHER_MS, () => resolve(null))
     // An error can be ignored here, because the caller that runs that step gets it.
-    this.#last.then(resolve, resolve)
-    await promise
-    timer.cancel()
+    if (this.#last !== null) await within(this.#clock, GATHER_MS, this.#last)
   }
 
   async close(): Promise<void> {
@@ -87,13 +83,10 @@ export class StepProcesses {
       // Waits for the process to start, so that its startup does not count toward the time limit.
       await job.derive('prepare', null)
       const startMs = clock.monotonic()
-      const { promise: late, reject } = Promise.withResolvers<never>()
-      const timer = clock.schedule(limitMs, () => reject(pastLimit('timeout', 'runs longer than', 'sql.timeout.ms', limitMs)))
-      try {
-        return { result: await Promise.race([work(job), late]), ms: clock.monotonic() - startMs }
-      } finally {
-        timer.cancel()
-      }
+      const timed = work(job).then(result => ({ result, ms: clock.monotonic() - startMs }))
+      const done = await withTimeout(clock, limitMs, timed)
+      if (done === undefined) throw pastLimit('timeout', 'runs longer than', 'sql.timeout.ms', limitMs)
+      return done
     }, signal)
   }
 }
