@@ -23,11 +23,11 @@ import type { Output } from './outputs.ts'
 import type { Form } from './part-uses.ts'
 import type { Access } from './passed-fields.ts'
 import { faithfulPrintOf, printed } from '../print.ts'
-import { probesOf } from './probes.ts'
+import { probeOf } from './probes.ts'
 import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
 import { columnsOf, over } from '../relations.ts'
-import { Rewriter, fillsAfter } from './rewrite.ts'
+import { Rewriter, fillsAfter, selectsOf } from './rewrite.ts'
 import { typesOfTexts, withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
 import { aliasOf, namesIn, nodesOf, parsed, refusal, selectOf } from '../tree.ts'
@@ -206,9 +206,9 @@ async function statementOf(connection: DuckDBConnection, bound: Bound) {
   if (applications?.some(takesElementByName) === true)
     throw refusal('a name as the index of a list', "For a header, write decode(list_filter(headers, lambda h: h.key = 'name')[-1].value).")
   const probes: string[] = []
-  for (const { select, around } of probesOf(tree)) {
-    const probe = around(await sqlOf(select))
-    if (await binds(probe)) probes.push(probe)
+  for (const select of selectsOf(tree)) {
+    const probe = await probeOf(select, select !== tree, sqlOf)
+    if (probe !== null && (await binds(probe))) probes.push(probe)
   }
   const isOfOneTable = written.from_table?.type === 'BASE_TABLE' && written.cte_map?.map === undefined
   const onlyCopies = isOfOneTable && !mayDrop && !rewriter.multiplies && [value, ...others].every(part => part === null)

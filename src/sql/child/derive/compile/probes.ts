@@ -7,25 +7,18 @@ import { hiddenPrefix, rowName } from '../../../derive/plan.ts'
 import { call, column, conjunctsOf, integer, operator, selectOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
-export interface Probe {
-  /** Selects one value for each WHERE condition and one for the whole select list: NULL after an error, otherwise a struct. */
-  readonly select: Node
-  /** Builds the complete probe statement around the SQL text of `select`. */
-  readonly around: (select: string) => string
-}
-
 /**
- * Returns one probe for each suitable SELECT in `query`, which `rewrite.ts` must already have rewritten so that each row identifies its
- * record. A probe may fail to bind in DuckDB, for example if an expression has a subquery.
+ * Returns the probe for one SELECT, or null if it is not suitable. `rewrite.ts` must already have rewritten it so that each row identifies
+ * its record. A probe may fail to bind in DuckDB, for example if an expression has a subquery.
  */
-export function probesOf(query: Node, isInUnion = false): Probe[] {
-  if (query.type === 'SET_OPERATION_NODE') return query.children!.flatMap(child => probesOf(child, true))
+export async function probeOf(query: Node, isInUnion: boolean, sqlOf: (select: Node) => Promise<string>): Promise<string | null> {
   const { from_table: from, select_list: items = [] } = query
-  if (from?.qualified_name?.path?.[0]?.startsWith(hiddenPrefix) !== true) return []
+  if (from?.qualified_name?.path?.[0]?.startsWith(hiddenPrefix) !== true) return null
   const conditions = conjunctsOf(query['where_clause'] as Node | undefined)
   const values = items.flatMap(item =>
     item.class === 'STAR' ? (item.replace_list ?? []).map(({ value }) => value) : { ...item, alias: '' },
   )
+  // One value for each WHERE condition and one for the whole select list: NULL after an error, otherwise a struct.
   const tried = [...conditions.map(condition => [condition]), values].map((all, at): Node => ({
     ...operator('OPERATOR_TRY', call('row', ...all, integer(0))),
     alias: `${hiddenPrefix}${at}`,
@@ -37,5 +30,5 @@ export function probesOf(query: Node, isInUnion = false): Probe[] {
   // In a union, a rejected record is not reported, because another part may yield a row for it.
   const fails = isInUnion ? `${raises} AND NOT ${isRejected}` : raises
   const select = selectOf([column(rowName), ...tried], from)
-  return [{ select, around: text => `SELECT ${rowName}, ${isRejected} FROM (${text}) WHERE ${fails}` }]
+  return `SELECT ${rowName}, ${isRejected} FROM (${await sqlOf(select)}) WHERE ${fails}`
 }

@@ -384,7 +384,7 @@ function cteOf(table: Node, ctes: Ctes): boolean | undefined {
 }
 
 /** Returns the outermost SELECTs: the query itself, or the parts of its unions. */
-function selectsOf(query: Node): Node[] {
+export function selectsOf(query: Node): Node[] {
   return query.type === 'SET_OPERATION_NODE' ? query.children!.flatMap(selectsOf) : [query]
 }
 
