@@ -65,7 +65,11 @@ function typesOf(plan: Plan): Map<string, string> {
 
 /** The hints of the sources whose messages the query passes on whole. */
 function inheritedBy(plan: Plan): HintPair[] {
-  return passesMessages(plan) ? plan.sources.flatMap(({ configs }) => hintItems(configs[HINTS] ?? '').map(pairOf)) : []
+  return passesMessages(plan) ? plan.sources.flatMap(({ configs }) => pairsIn(configs[HINTS])) : []
+}
+
+export function pairsIn(text = ''): HintPair[] {
+  return hintItems(text).map(pairOf)
 }
 
 export function pairOf(item: string): HintPair {

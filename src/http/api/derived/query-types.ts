@@ -1,5 +1,5 @@
 /** Computes type hints so that a derived topic's table has the column types of its query, and warns where that is not possible. */
-import { hintFor, hintItems, parseHints } from '../../../../storage/values/json-forms/hints.ts'
+import { hintFor, parseHints } from '../../../../storage/values/json-forms/hints.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { fieldName, groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
@@ -7,7 +7,7 @@ import type { Leaf } from '../../../sql/derive/calls.ts'
 import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan, SourceShape, UsedField } from '../../../sql/derive/plan.ts'
 import { folded } from '../../../sql/sql-text.ts'
-import { HINTS, holdsDecimal, pairOf, widerDecimal } from './altered-hints.ts'
+import { HINTS, holdsDecimal, pairOf, pairsIn, widerDecimal } from './altered-hints.ts'
 import type { HintPair } from './altered-hints.ts'
 import type { Definition } from './define.ts'
 import { passesMessages } from './row-fields.ts'
@@ -60,7 +60,7 @@ function needsOfMessages({ plan, fields }: Definition): Need[] {
     const typeOf = typesByPath(configs[HINTS])
     return { typeOf, paths: schemaIds.length > 0 ? [] : hintPathsIn(fields[at]!) }
   })
-  const paths = new Set(plan.sources.flatMap(({ configs }) => pairsIn(configs).map(([path]) => path)))
+  const paths = new Set(plan.sources.flatMap(({ configs }) => pairsIn(configs[HINTS]).map(([path]) => path)))
   return [...paths]
     .sort((a, b) => Number(a.includes('*')) - Number(b.includes('*')))
     .map(path => {
@@ -82,7 +82,7 @@ function laterHints({ plan, findings }: Definition): HintPair[] {
     copies.flatMap(({ member, path, members }) => {
       const [name, from] = [plan.members?.[member], `${path.join('.')}.`]
       if (members !== undefined || schemaIds.length > 0 || (name !== undefined && !objects.has(name))) return []
-      return pairsIn(configs).flatMap(([pattern, type]) => {
+      return pairsIn(configs[HINTS]).flatMap(([pattern, type]) => {
         const below = pattern.startsWith(from) ? pattern.slice(from.length) : pattern.startsWith('**') ? pattern : null
         return below === null ? [] : [`${name === undefined ? '' : `${name}.`}${below}:${type}`]
       })
@@ -100,10 +100,6 @@ function hintPathsIn(type: ValueField['type'], parent = ''): string[] {
     return type.flatMap(one => below(one.field ?? (parent === '' ? fieldName(one.name) : one.name), one.type))
   const item = (type[0]!.type as readonly ValueField[]).at(-1)!.type
   return groupKind(type) === 'list' ? hintPathsIn(item, parent) : below('*', item)
-}
-
-function pairsIn(configs: Readonly<Record<string, string>>): HintPair[] {
-  return hintItems(configs[HINTS] ?? '').map(pairOf)
 }
 
 /** Warns of each hint or other config for reading values on which the sources disagree, unless the topic has its own. */
@@ -133,10 +129,8 @@ function keepsType({ mayWiden }: Leaf, { sources }: Plan): boolean {
 /** Parses a hints config into a function that looks up the hinted type of a field. */
 function typesByPath(text = ''): (path: string) => string | undefined {
   const hints = parseHints(text)
-  const types = Array.from(text.matchAll(/:\s*([\w-]+(?:\s*\([\d\s,]+\))?)\s*(?:,|$)/g), ([, type]) =>
-    type!.replaceAll(/\s/g, '').toLowerCase(),
-  )
-  return path => (typeof hints === 'string' ? undefined : types[hints.indexOf(hintFor(hints, path)!)])
+  const pairs = pairsIn(text)
+  return path => (typeof hints === 'string' ? undefined : pairs[hints.indexOf(hintFor(hints, path)!)]?.[1])
 }
 
 /** Appends `hints` to the hints config `text`. The existing hints come first, and so take precedence. */
