@@ -78,6 +78,10 @@ export class LocalConnection extends Guest implements KafkaCalls {
     return decodeResponseFrame(api, version, 0, answer.subarray(LENGTH_BYTES))
   }
 
+  [Symbol.dispose](): void {
+    this.end()
+  }
+
   /** Ends after the response in flight. */
   #close(): void {
     this.#isClosing = true

@@ -211,12 +211,8 @@ export class DerivedErasures {
    */
   async #endSteps({ id }: TopicRecord, signal: AbortSignal): Promise<void> {
     const { env, config } = this.#parts.broker
-    const kafka = connectAs(id, { owner: anonymous.name, host: '' }, this.#parts)
-    try {
-      await StepWriter.open({ kafka, clock: env.clock, signal }, id, config['transaction.max.timeout.ms'])
-    } finally {
-      kafka.end()
-    }
+    using kafka = connectAs(id, { owner: anonymous.name, host: '' }, this.#parts)
+    await StepWriter.open({ kafka, clock: env.clock, signal }, id, config['transaction.max.timeout.ms'])
   }
 
   /**

@@ -101,7 +101,8 @@ export class Follower implements Supervised {
 
   async run(signal: AbortSignal): Promise<void> {
     const { id, name } = this.#topic
-    const [reading, writing] = [connectAs(id, this.#derivation, this.#parts), connectAs(id, this.#derivation, this.#parts)]
+    using writing = connectAs(id, this.#derivation, this.#parts)
+    using reading = connectAs(id, this.#derivation, this.#parts)
     const { clock } = this.#parts.broker.env
     // An abort ends only the reading. A step that is being committed finishes, so that no transaction stays open.
     signal.addEventListener('abort', () => reading.end(), { signal: writing.signal })
@@ -114,9 +115,6 @@ export class Follower implements Supervised {
       if (!isLasting) throw error
       const who = error instanceof ApiError && error.status === 403 ? `its owner User:${this.#derivation.owner} is refused: ` : ''
       throw new StopError(`${who}${error.message.replace(/\.$/, '')}. After fixing that, run: bayou derive resume ${name}`)
-    } finally {
-      reading.end()
-      writing.end()
     }
   }
 

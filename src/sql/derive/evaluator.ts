@@ -76,12 +76,8 @@ export class Evaluator {
 }
 
 async function writePieces(path: string, pieces: readonly Uint8Array[]): Promise<void> {
-  const file = await open(path, 'w')
-  try {
-    await writeFully(file.fd, pieces)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'w')
+  await writeFully(file.fd, pieces)
 }
 
 export function targetOf(partitions: number, config: TopicLogConfig, nowMs: number): Target {

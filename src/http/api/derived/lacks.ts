@@ -85,20 +85,18 @@ export async function failureWarnings(topics: readonly TopicRecord[], context: B
 
 /** Counts with the owner's rights, because a reader needs no right on the sources. Returns null if the number is not known. */
 async function failedIn(topic: TopicRecord, context: BrokerContext): Promise<number | null> {
-  const asOwner = { ...context, kafka: connectAs(topic.id, topic.derivation!, context.parts) }
+  using kafka = connectAs(topic.id, topic.derivation!, context.parts)
   try {
     let sum = 0
     for (const sourceId of topic.derivedFrom ?? []) {
       const source = context.parts.broker.topics.byId(sourceId)
       if (source === null) return null
-      for (const { failed } of await positionsOf(asOwner, topic, source, false)) sum += failed
+      for (const { failed } of await positionsOf({ ...context, kafka }, topic, source, false)) sum += failed
     }
     return sum
   } catch (error) {
     if (error instanceof ApiError) return null
     throw error
-  } finally {
-    asOwner.kafka.end()
   }
 }
 

@@ -99,7 +99,8 @@ async function progressIn(
   const record = context.parts.broker.topics.byId(source.id)
   const unknown = { name: record?.name ?? source.name, lag: null, failed: null, positions: [] }
   if (record === null) return unknown
-  const asOwner = { ...context, kafka: connectAs(topic.id, topic.derivation!, context.parts) }
+  using kafka = connectAs(topic.id, topic.derivation!, context.parts)
+  const asOwner = { ...context, kafka }
   try {
     const places = Array.from({ length: record.partitions }, (_, partition) => ({ topic: record.name, partition }))
     const ends = await offsetsAt(asOwner, places, LATEST, { isCommitted: true })
@@ -109,7 +110,5 @@ async function progressIn(
   } catch (error) {
     if (error instanceof ApiError) return unknown
     throw error
-  } finally {
-    asOwner.kafka.end()
   }
 }
