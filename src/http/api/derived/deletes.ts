@@ -11,8 +11,7 @@ import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { passesMessages, rowFieldsOf } from './row-fields.ts'
 import { isCompacted } from './rules.ts'
-
-type Configured = Pick<TopicRecord, 'name' | 'configs'>
+import type { Configured } from './rules.ts'
 
 const KINDS: Readonly<Record<string, FieldKind>> = { VARCHAR: 'string', STRUCT: 'group', MAP: 'group', JSON: 'group', '"NULL"': 'null' }
 

@@ -10,7 +10,7 @@ import type { Config } from '../../../config/settings.ts'
 import { errorsTopicOf } from '../../../sql/derive/origin.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 
-type Configured = Pick<TopicRecord, 'name' | 'configs'>
+export type Configured = Pick<TopicRecord, 'name' | 'configs'>
 
 export function isCompacted({ configs }: Configured, config: Config): boolean {
   return logConfigOf(configs, config).compaction !== undefined

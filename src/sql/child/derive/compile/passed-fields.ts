@@ -327,7 +327,7 @@ export class PassedFields {
   /** Returns the index in `texts` for a column, or undefined unless it is one field in the messages of each source. */
   #textOf(column: Passed, form: FieldText['form']): number | undefined {
     const sources = bySource(column)
-    if (column.origins.some(isInElement) || !sources.values().every(isOneField)) return undefined
+    if (column.origins.some(({ listDepth }) => listDepth !== undefined) || !sources.values().every(isOneField)) return undefined
     const texts = this.texts.map((_, source) => (sources.has(source) ? { ...fieldPathOf(sources.get(source)![0]!), form } : null))
     const key = JSON.stringify(texts)
     if (!this.#textIndexes.has(key)) {
@@ -469,8 +469,4 @@ function boundIn(lambda: Node): Node[] {
 
 function isListOfObjects(origin: Origin): boolean {
   return kindOf(origin) === 'list' && kindOf(elementOf(origin, true)) === 'struct'
-}
-
-function isInElement({ listDepth }: Origin): boolean {
-  return listDepth !== undefined
 }

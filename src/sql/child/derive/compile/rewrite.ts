@@ -71,7 +71,7 @@ export class Rewriter {
   /** Throws SqlError. */
   constructor(query: Node, sources: readonly QuerySource[], functions: Functions, access: Access, form?: Form) {
     this.#root = query
-    const masked = maskedIn(query)
+    const masked = new Set(nodesOf(query).flatMap(changedBy).map(folded))
     const spelled = new Set([...masked, ...namesIn([...nodesOf(query)]).flatMap(path => path.map(folded))])
     this.#functions = functions
     this.parts = new PartUses(query, sources, form)
@@ -386,11 +386,6 @@ function cteOf(table: Node, ctes: Ctes): boolean | undefined {
 /** Returns the outermost SELECTs: the query itself, or the parts of its unions. */
 export function selectsOf(query: Node): Node[] {
   return query.type === 'SET_OPERATION_NODE' ? query.children!.flatMap(selectsOf) : [query]
-}
-
-/** The names in lower case that a query leaves out, replaces or renames in a star or a struct. */
-function maskedIn(query: Node): Set<string> {
-  return new Set(nodesOf(query).flatMap(changedBy).map(folded))
 }
 
 function isNamedKey({ alias, column_names: path }: Node): boolean {
