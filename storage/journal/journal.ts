@@ -10,7 +10,7 @@ import type { Env } from '../env.ts'
 import type { CreateOnceOptions } from '../log/create-once.ts'
 import type { LogAppendOutcome } from '../log/put-if-absent-log.ts'
 import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
-import { isListed, provingAbsence } from '../objects/absence.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError, isFull } from '../objects/object-store.ts'
 import { journalKey } from '../paths.ts'
@@ -39,10 +39,7 @@ export interface JournalOptions {
   readonly isReadOnly?: boolean
   /** The reason for `isReadOnly` is a full store. */
   readonly isStoreFull?: boolean
-  /**
-   * Whether the store locks a key for each read, also a missing one. A lock that a failed host leaves on the next entry would block every
-   * append, so polls then list an entry before they read it (ADR 211).
-   */
+  /** Whether the store locks a key for each read and write, as MinIO does. */
   readonly locksKeys?: () => boolean
   readonly createOnce?: Omit<CreateOnceOptions, 'signal' | 'onRetry' | 'winnerBytesMax'>
 }
@@ -204,7 +201,7 @@ export class Journal {
 
   /**
    * Reads the entries that other processes have appended, at least those that were durable before the call. Returns their number. Takes one
-   * request if there are none, and a listing every few minutes if the journal is trimmed. Throws StoreError.
+   * GET if there are none, and a listing every few minutes if the journal is trimmed. Throws StoreError.
    */
   async poll(): Promise<number> {
     const { version } = this.#state
@@ -257,7 +254,9 @@ export class Journal {
     const unchecked: NumberedEntry[] = []
     // The state may advance meanwhile, by an append or by `adopt`.
     let next = this.#state.version + 1
-    const readEntry = this.#locksKeys ? (version: LogVersion) => this.#readIfListed(version) : undefined
+    const readEntry = this.#locksKeys
+      ? (version: LogVersion) => this.#unlessKnown(version, this.#log.read(version), entry => entry)
+      : undefined
     for await (const { version, entry } of this.#log.entriesAfter(next - 1, 1, readEntry)) {
       if (!this.#mayBeTrimmed(version)) {
         this.#applied(version, entry)
@@ -276,11 +275,6 @@ export class Journal {
 
   get #locksKeys(): boolean {
     return this.#options.locksKeys?.() === true
-  }
-
-  async #readIfListed(version: LogVersion): Promise<JournalEntry | null> {
-    if (!(await isListed(this.#store, journalKey(version)))) return null
-    return await this.#unlessKnown(version, this.#log.read(version), entry => entry)
   }
 
   /**
@@ -329,8 +323,7 @@ export class Journal {
   async #isTrimmed(version: LogVersion, known: Known): Promise<boolean> {
     if (!this.#mayBeTrimmed(version)) return false
     const isWitness = known.version < version && this.#mayBeTrimmed(known.version) && this.#floor.isRecent(known.currentAt)
-    // While a MinIO host hangs, a read of an existing object takes 30 s, but a listing does not.
-    if (isWitness && !this.#locksKeys && (await this.#log.read(known.version))?.commitId === known.commitId) return false
+    if (isWitness && (await this.#log.read(known.version))?.commitId === known.commitId) return false
     return version < (await this.#floor.read())
   }
 

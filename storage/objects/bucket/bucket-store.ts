@@ -225,12 +225,11 @@ export class BucketStore implements ObjectStore {
     const versions = this.#keptVersions
     if (versions !== null) after ??= await deletedUpTo?.()
     const root = this.#prefix
-    // Polls must not wait behind other listings. One of the journal may need to list `journalBasePrefix`.
-    const isPoll = this.signs.locksKeys && keepsSession(prefix, false) && !prefix.endsWith('/')
-    const queue = isPoll || prefix === journalBasePrefix ? 'urgent' : 'bucket'
+    // A poll of the journal may need to list `journalBasePrefix`, so that listing must not wait behind others.
+    const queue = prefix === journalBasePrefix ? 'urgent' : 'bucket'
     const found: ObjectMeta[] = []
     let listing: Listing = { prefix: root + prefix, after: after === undefined ? undefined : root + after, limit, queue }
-    const plain = (): Promise<ObjectMeta[]> => (isPoll ? this.signs.watchPoll(this.#service.list(listing)) : this.#service.list(listing))
+    const plain = (): Promise<ObjectMeta[]> => this.#service.list(listing)
     for (;;) {
       const listed = await (versions?.list(listing, plain) ?? plain())
       for (const object of listed) {

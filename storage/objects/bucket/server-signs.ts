@@ -74,7 +74,10 @@ export class ServerSigns {
       throw error
     }
     if (response.status >= 502 && response.status <= 504) this.#isDown = true
-    else this.#noteAnswer()
+    else if (this.#isDown) {
+      this.#isDown = false
+      this.recoveries++
+    }
     if (response.status === 200) {
       this.#noteDate(Date.parse(response.header('date') ?? ''), this.#clock.monotonic() - sentMs)
       this.hasVersionIds ||= versionIdOf(response) !== null
@@ -86,21 +89,6 @@ export class ServerSigns {
       this.#noteExpiry(key, response)
     }
     return response
-  }
-
-  /** Like `watch`, for a listing that polls. Often it is the only request that meets an outage. */
-  async watchPoll<T>(listing: Promise<T>): Promise<T> {
-    const listed = await listing.catch((error: unknown) => {
-      this.#isDown = true
-      throw error
-    })
-    this.#noteAnswer()
-    return listed
-  }
-
-  #noteAnswer(): void {
-    if (this.#isDown) this.recoveries++
-    this.#isDown = false
   }
 
   #noteDate(theirsMs: number, tookMs: number): void {
