@@ -158,7 +158,8 @@ simulated(
   'a log that is removed while no broker runs is made anew with the files in the folder, without merged ones',
   async (env, store) => {
     const maintenance = { ...engineOptions.maintenance, mergesFiles: true }
-    const merging = { ...settings, segment: { bytes: 8000, ms: Infinity }, options: { ...settings.options, maintenance } }
+    // A merge needs eight times the size of its largest file, which is about 1,000 bytes.
+    const merging = { ...settings, segment: { bytes: 10_000, ms: Infinity }, options: { ...settings.options, maintenance } }
     const first = await TestBroker.start(env, store, merging)
     const topic = await first.createTopic('orders', 2)
     const texts = Array.from({ length: 40 }, (_, n) => `${n}`)
