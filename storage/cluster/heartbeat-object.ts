@@ -46,7 +46,7 @@ export interface Report {
 /** Lists only the busiest bundles. Throws StoreErrors. */
 export async function writeHeartbeat(
   store: ObjectStore,
-  incarnation: Incarnation,
+  key: string,
   count: number,
   { traffic, durable, lost, stuck, hearing }: Report,
 ): Promise<void> {
@@ -63,7 +63,7 @@ export async function writeHeartbeat(
     ...(stuck !== null && { stuck }),
     ...hearing,
   })
-  await store.put(heartbeatKey(incarnation), [new TextEncoder().encode(text)])
+  await store.put(key, [new TextEncoder().encode(text)])
 }
 
 /** The text of a heartbeat, or null if there is none. Any change of it is a sign of life, whatever its format. Throws StoreErrors. */
@@ -73,15 +73,15 @@ export async function readHeartbeat(store: ObjectStore, incarnation: Incarnation
 }
 
 /**
- * Returns when the last spare heartbeat was written, by the store's clock; null unless it is newer than the heartbeat. It uses a listing, which
- * neither takes a lock nor waits for one. Throws StoreErrors.
+ * Returns when the last spare heartbeat was written, by the store's clock. Returns null unless that was over an interval after the
+ * heartbeat, since it may otherwise belong to the same renewal. Uses a listing, which needs no lock. Throws StoreErrors.
  */
-export async function spareHeartbeatMs(store: ObjectStore, incarnation: Incarnation): Promise<number | null> {
+export async function spareHeartbeatMs(store: ObjectStore, incarnation: Incarnation, intervalMs: number): Promise<number | null> {
   const spareKeys = spareHeartbeatKeys(incarnation)
   const listed = await store.list(heartbeatKey(incarnation), { limit: 1 + spareKeys.length })
   const writtenMs = (key: string): number => listed.find(object => object.key === key)?.modifiedMs ?? -Infinity
   const spareMs = Math.max(...spareKeys.map(writtenMs))
-  return spareMs > writtenMs(heartbeatKey(incarnation)) ? spareMs : null
+  return spareMs > writtenMs(heartbeatKey(incarnation)) + intervalMs ? spareMs : null
 }
 
 /** Adds the traffic of brokers to `reports`. Throws StoreErrors. */

@@ -3,7 +3,7 @@
  * the journal.
  *
  * A store that locks keys can block the heartbeat for minutes while all other writes succeed. So a renewal that is late there also writes
- * a *spare heartbeat*, an empty object under another key, which counts as a sign of life (ADR 210).
+ * a *spare heartbeat*, a copy under another key, which counts as a sign of life (ADR 210).
  */
 import { isLive } from '../journal/cluster-state.ts'
 import { heartbeatKey, spareHeartbeatKeys } from '../paths.ts'
@@ -27,8 +27,10 @@ export interface HeartbeatConfig extends MemberContext {
 
 /** A renewal does not wait for the one before it, because one request that hangs must not end a session. */
 const INFLIGHT_MAX = 32
-/** Where keys are locked, further writes would only compete for the lock, and load the store. */
-const LOCKING_INFLIGHT_MAX = 4
+/** A renewal is late only if it takes this many times as long as the last one. */
+const LATE_FACTOR = 1.25
+/** Spare heartbeats cannot report that a process is stuck, so they end when it has stalled for so many session timeouts. */
+const SPARE_TIMEOUTS_MAX = 2
 const RETRIES_PER_INTERVAL = 4
 
 export class Heartbeat {
@@ -115,20 +117,23 @@ export class Heartbeat {
     const { env, locksKeys, options, signal } = this.#deps
     const written = this.#writeHeartbeat()
     if (locksKeys?.() !== true) return await written
-    if ((await within(env.clock, options.session.intervalMs / 2, written, signal)) === true) return true
+    const { intervalMs, timeoutMs } = options.session
+    const lateMs = Math.max(intervalMs / 2, Math.min(LATE_FACTOR * this.#tookMs, timeoutMs / 3))
+    if ((await within(env.clock, lateMs, written, signal)) === true) return true
+    if (this.#steadilyStalledMs() > SPARE_TIMEOUTS_MAX * timeoutMs) return await written
     const spare = this.#writeSpare()
     return await Promise.race([written.then(isWritten => isWritten || spare), spare.then(isWritten => isWritten || written)])
   }
 
   async #writeSpare(): Promise<boolean> {
-    const { env, store, journal, incarnation, signal } = this.#deps
+    const { env, journal, incarnation, signal } = this.#deps
     const key = spareHeartbeatKeys(incarnation).find(one => !this.#busySpares.has(one))
     if (key === undefined || signal.aborted) return false
     const startedMs = env.clock.monotonic()
     this.#hasSpare = true
     this.#busySpares.add(key)
     try {
-      await store.put(key, [])
+      await this.#put(key)
     } catch {
       // If the heartbeat fails too, its error is logged.
       return false
@@ -148,23 +153,16 @@ export class Heartbeat {
   }
 
   async #writeHeartbeat(): Promise<boolean> {
-    const { env, store, journal, incarnation, options, traffic, lost, hearing, observer, signal } = this.#deps
+    const { env, journal, incarnation, options, observer, signal } = this.#deps
     const { intervalMs } = options.session
-    const inflightMax = this.#deps.locksKeys?.() === true ? LOCKING_INFLIGHT_MAX : INFLIGHT_MAX
-    if (this.#inflight >= inflightMax || signal.aborted) return false
+    if (this.#inflight >= INFLIGHT_MAX || signal.aborted) return false
     const startedMs = env.clock.monotonic()
     const restMs = Math.min(options.overwriteMs ?? 0, intervalMs)
     this.#freeMs = startedMs + restMs
     if (this.#dueMs !== Infinity) this.#dueMs = startedMs + intervalMs
     this.#inflight++
     try {
-      await writeHeartbeat(store, incarnation, ++this.#count, {
-        traffic: traffic(),
-        lost: lost(),
-        hearing: hearing(),
-        durable: this.#deps.committedSeq(),
-        stuck: this.#stuckBytes(),
-      })
+      await this.#put(heartbeatKey(incarnation))
       this.#tookMs = env.clock.monotonic() - startedMs
       this.#noteRenewal(startedMs)
       if (!isLive(journal.state, incarnation)) await this.remove()
@@ -181,14 +179,27 @@ export class Heartbeat {
     }
   }
 
-  /**
-   * Returns the bytes that wait for the lane if this process is stuck, and otherwise null. Only time in which heartbeats were written
-   * counts as stalled, because after an outage of the store all brokers have old requests.
-   */
+  #put(key: string): Promise<void> {
+    const { store, traffic, lost, hearing, committedSeq } = this.#deps
+    return writeHeartbeat(store, key, ++this.#count, {
+      traffic: traffic(),
+      lost: lost(),
+      hearing: hearing(),
+      durable: committedSeq(),
+      stuck: this.#stuckBytes(),
+    })
+  }
+
+  /** Only time in which heartbeats were written counts as stalled, because after an outage of the store all brokers have old requests. */
+  #steadilyStalledMs(): number {
+    const { env, stalledMs } = this.#deps
+    return this.#renewedMs - Math.max(this.#steadySinceMs, env.clock.monotonic() - stalledMs())
+  }
+
+  /** Returns the bytes that wait for the lane if this process is stuck, and otherwise null. */
   #stuckBytes(): number | null {
-    const { env, options, stalledMs, pendingBytes, observer } = this.#deps
-    const sinceMs = Math.max(this.#steadySinceMs, env.clock.monotonic() - stalledMs())
-    const isStuck = this.#renewedMs - sinceMs > options.session.timeoutMs / 2
+    const { options, pendingBytes, observer } = this.#deps
+    const isStuck = this.#steadilyStalledMs() > options.session.timeoutMs / 2
     if (isStuck && !this.#isStuck)
       observer.warn('this broker cannot write its lane or read the journal; another one takes over if it can do better', {})
     this.#isStuck = isStuck

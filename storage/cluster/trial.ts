@@ -60,7 +60,7 @@ async function trial(
   const own = journal.state.incarnations.get(incarnation)!
   const over = new AbortController()
   const write = (lane: LaneId, size: number): Promise<boolean> => writeTrial(store, env, lane, size, over.signal)
-  // While a MinIO host hangs, polls and writes are fast, but the reads of a recovery are not.
+  // While a MinIO host hangs, writes and polls that find nothing are fast, but the reads of a recovery are not.
   const reads = locksKeys?.() === true ? [readHeartbeat(store, peer.incarnation).then(() => true)] : []
   const requests = Promise.all([write(peer, 1), write(own, bytes), journal.poll().then(() => true), ...reads])
   const results = await within(env.clock, ms, requests, signal)

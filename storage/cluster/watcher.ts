@@ -45,7 +45,7 @@ class Watch {
   /** Whether a renewal was seen since the watch began. */
   hasRenewed = false
   /** When the last spare heartbeat that was seen was written. */
-  #spareMs: number | null = null
+  #spareMs = -Infinity
   /** Whether the last sign of life was a spare heartbeat, so that `heartbeat` is outdated. */
   #isOutdated = false
   #seenMs = -Infinity
@@ -82,16 +82,26 @@ class Watch {
     return this.isOverdue || this.#hasMissed || this.#isOutdated ? null : stuckIn(this.heartbeat)
   }
 
-  /** Records a check. `heartbeat` and `spareMs` are undefined if their request failed. `counts` is false if the watcher could not write. */
-  saw(heartbeat: string | null | undefined, spareMs: number | null | undefined, counts: boolean, nowMs: number): void {
-    const hasChanged = typeof heartbeat === 'string' && heartbeat !== this.heartbeat
-    const isNew = hasChanged || (typeof spareMs === 'number' && spareMs !== this.#spareMs)
-    const isGood = heartbeat !== undefined && spareMs !== undefined && counts
-    if (hasChanged) this.heartbeat = heartbeat
-    this.#spareMs = spareMs ?? this.#spareMs
+  get mayHaveSpare(): boolean {
+    return this.isOverdue || this.#isOutdated
+  }
+
+  /** Records the time of the newest spare heartbeat. */
+  sawSpare(spareMs: number): void {
+    if (spareMs <= this.#spareMs) return
+    this.#spareMs = spareMs
+    this.#isOutdated = this.hasRenewed = true
+    this.silentMs = 0
+  }
+
+  /** Records a check. `heartbeat` is undefined if the read failed. `counts` is false if the watcher could not write. */
+  saw(heartbeat: string | null | undefined, counts: boolean, nowMs: number): void {
+    const isNew = typeof heartbeat === 'string' && heartbeat !== this.heartbeat
+    const isGood = heartbeat !== undefined && counts
     if (isNew) {
+      this.heartbeat = heartbeat
       this.hasRenewed = this.#seenMs !== -Infinity
-      this.#isOutdated = !hasChanged
+      this.#isOutdated = false
     }
     // After an outage, a pause or a sudden slowdown, the count starts again.
     const gapMs = nowMs - this.#seenMs
@@ -158,20 +168,25 @@ export class Watcher {
 
   async #check(watches: readonly Watch[]): Promise<void> {
     const { env, store, locksKeys, renew, wake, signal } = this.#deps
+    if (locksKeys?.() === true) for (const watch of watches) if (watch.mayHaveSpare) void this.#checkSpares(watch)
     const patiences = watches.filter(watch => watch.isOverdue).map(watch => watch.patienceMs)
     // A store that accepts no writes silences all brokers. Test that now, because this broker's heartbeat interval may be too long to
     // notice.
     const counts = patiences.length === 0 || (await within(env.clock, Math.min(...patiences), renew(), signal)) === true
     const check = async (watch: Watch): Promise<void> => {
-      const { incarnation } = watch.broker
-      const patiently = <T>(request: Promise<T>): Promise<T | undefined> => within(env.clock, watch.patienceMs, request, signal)
-      const spare = watch.isOverdue && locksKeys?.() === true ? patiently(spareHeartbeatMs(store, incarnation)) : null
-      const heartbeat = await patiently(readHeartbeat(store, incarnation))
-      const spareMs = spare && (await spare)
-      watch.saw(heartbeat, spareMs, counts, env.clock.monotonic())
+      const heartbeat = await within(env.clock, watch.patienceMs, readHeartbeat(store, watch.broker.incarnation), signal)
+      watch.saw(heartbeat, counts, env.clock.monotonic())
       if (watch.isOverdue && !watch.hasRenewed && !signal.aborted) wake?.(watch.broker)
     }
     if (!signal.aborted) await Promise.all(watches.map(check))
+  }
+
+  /** No check waits for this, so a listing that is slow or fails does not delay a verdict. */
+  async #checkSpares(watch: Watch): Promise<void> {
+    const { env, store, signal } = this.#deps
+    const { broker, session } = watch
+    const spareMs = await within(env.clock, watch.patienceMs, spareHeartbeatMs(store, broker.incarnation, session.intervalMs), signal)
+    if (typeof spareMs === 'number') watch.sawSpare(spareMs)
   }
 
   async #fenceSilent({ broker, silentMs }: Watch): Promise<void> {

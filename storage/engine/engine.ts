@@ -148,10 +148,7 @@ export class StorageEngine implements PartitionHost {
       options: deps.options.lane,
       uplink,
       observer: {
-        segmentWritten: (bytes, batches, millis) => {
-          observer.lane.segmentWritten(bytes, batches, millis)
-          lockedSegments.noteWrite(millis)
-        },
+        segmentWritten: (...args) => observer.lane.segmentWritten(...args),
         segmentRetried: cause => {
           observer.lane.segmentRetried(cause)
           if (isFull(cause)) this.#makeRoom()

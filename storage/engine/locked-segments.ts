@@ -4,7 +4,7 @@
  *
  * The first skip raises the journal level, so it needs good evidence. A key counts as locked if three more writes of it get no answer,
  * while writes of the same size to new keys succeed before and after each of them. A write that is only slow holds the lock on its key
- * too, so the test goes on for longer if other writes are slow. It must end before a peer fences this broker as stuck, because the fence
+ * too, so one that has not failed gets more time. The skip must come before a peer fences this broker as stuck, because the fence
  * needs the locked key (ADR 210).
  */
 import type { Env } from '../env.ts'
@@ -45,13 +45,8 @@ const CHECK_MS = 500
 /** A write counts as unanswered after this time. */
 const ANSWER_MS = 1500
 const COPIES = 3
-/**
- * A segment must have waited this many times as long as the slowest recent write, but at most `WAIT_MS_MAX`. With each write, earlier ones
- * count `FADING` times as much.
- */
-const SLACK = 10
-const WAIT_MS_MAX = 10_000
-const FADING = 0.97
+/** A write that has not failed may only be slow, so it gets this long, or the session timeout if that is shorter. */
+const LATE_WAIT_MS = 9000
 /** The pause if the network has proved fast enough. It is short, because a peer soon fences a broker that is stuck. */
 const RETEST_MS = 2000
 /** After a failed trial, the pause is as long as that trial would take at this rate, so that trials do not burden a slow network. */
@@ -64,15 +59,9 @@ const SKIPS_MAX = 1000
 export class LockedSegments {
   readonly #deps: LockedSegmentsConfig
   #isWatching = false
-  #slowestMs = 0
 
   constructor(deps: LockedSegmentsConfig) {
     this.#deps = deps
-  }
-
-  /** Reports the time that a write has taken. */
-  noteWrite(ms: number): void {
-    this.#slowestMs = Math.max(ms, this.#slowestMs * FADING)
   }
 
   /** To be called when a try to write a segment has failed or is late. */
@@ -91,6 +80,11 @@ export class LockedSegments {
     const write = writer.repeatedWrite
     if (write === null || env.clock.monotonic() - write.triedAtMs < ANSWER_MS || !this.#maySkip(journal.state)) return
     if (!(await this.#isLocked(write))) return
+    if (!write.hasFailed) {
+      const sessionMs = journal.state.incarnations.get(writer.lane.incarnation)?.session?.timeoutMs ?? Infinity
+      const leftMs = write.triedAtMs + Math.min(LATE_WAIT_MS, sessionMs) - env.clock.monotonic()
+      await env.clock.sleep(Math.max(0, leftMs), write.signal)
+    }
     // A skip stops the lane until the journal answers, and that may be in another store.
     const hasJournal = (await this.#attempt(() => journal.poll())) !== undefined
     if (hasJournal && !write.signal.aborted) await writer.skip(range => this.#record(range, write.key))
@@ -104,18 +98,14 @@ export class LockedSegments {
     }
     for (const size of [1, ...stepsBefore(bytes), bytes])
       if (write.signal.aborted || !(await this.#takes(size))) return await pause(size / TRIAL_BYTES_PER_MS)
-    const mayBeSlow = (): boolean => this.#deps.writer.oldestInflightMs < Math.min(SLACK * this.#slowestMs, WAIT_MS_MAX)
-    for (let copy = 0; copy < COPIES || mayBeSlow(); copy++)
+    for (let copy = 0; copy < COPIES; copy++)
       if (write.signal.aborted || (await this.#answers(write)) || !(await this.#takes(bytes))) return await pause(RETEST_MS)
     return true
   }
 
   async #takes(bytes: number): Promise<boolean> {
     const { store, env, writer } = this.#deps
-    const beganMs = env.clock.monotonic()
-    const hasSucceeded = await this.#succeeds(signal => writeTrial(store, env, writer.lane, bytes, signal))
-    this.noteWrite(env.clock.monotonic() - beganMs)
-    return hasSucceeded
+    return await this.#succeeds(signal => writeTrial(store, env, writer.lane, bytes, signal))
   }
 
   /** Sends one more copy of the write, since the one in flight may be on a dead connection. An error is an answer too. */

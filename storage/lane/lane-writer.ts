@@ -46,7 +46,7 @@ const refusedDelayMaxMs = 10_000
 /** Bytes that may be pending before the uplink's throughput is known; at least one and a half segments. */
 const unprovenBytesMin = 12 * 1024 * 1024
 /** A write is late after this time, plus the time for its size at `lateBytesPerMs`. */
-const lateMs = 1000
+const lateMs = 2200
 const lateBytesPerMs = 8 * 1024
 const troubleLogMs = 10_000
 const overdrawnLogMs = 3_600_000
@@ -431,11 +431,11 @@ export class LaneWriter {
     segment.objectBytes = objectBytes
     const key = laneSegmentKey(this.lane.brokerId, this.lane.incarnation, segment.seq)
     const isMine = (bytes: Uint8Array): boolean => commitIdOf(bytes) === commitId
-    const late = this.#watchFirstTry(segment, { key, body: chunks, signal, triedAtMs: segment.startedAtMs })
+    const late = this.#watchFirstTry(segment, { key, body: chunks, signal, triedAtMs: segment.startedAtMs, hasFailed: false })
     const onRetry = ({ delayMs, cause }: CreateOnceRetry): void => {
       late?.cancel()
       if (signal.aborted) return
-      segment.repeated = { key, body: chunks, signal, triedAtMs: this.#env.clock.monotonic() + delayMs }
+      segment.repeated = { key, body: chunks, signal, triedAtMs: this.#env.clock.monotonic() + delayMs, hasFailed: true }
       this.#trouble(key, cause)
     }
     const hasCopies = (): boolean => segment.repeated !== null

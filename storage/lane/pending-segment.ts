@@ -12,6 +12,8 @@ export interface RepeatedWrite {
   readonly signal: AbortSignal
   /** Monotonic time at which the current try began, or the next one begins. Infinity while the store refuses the segment. */
   readonly triedAtMs: number
+  /** False while the first try is only late. */
+  readonly hasFailed: boolean
 }
 
 export interface PendingSegment {

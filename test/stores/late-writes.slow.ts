@@ -95,7 +95,7 @@ for (const isMinio of [true, false])
         if (isSegmentWrite(call)) locked ??= call.path
         return call.path === locked && unlocked
       }
-      assertWithin(await produce(), isMinio ? 7000 : 20_000)
+      assertWithin(await produce(), isMinio ? 10_000 : 20_000)
     },
     { skips: 1, isMinio },
   )
@@ -107,29 +107,52 @@ scene('a host that shuts down answers 499: the write is repeated at once', async
   assertWithin(await produce(), 500)
 })
 
-scene('a host of MinIO hangs: a read that takes 30 s succeeds', async ({ env, store, fault, assertWithin }) => {
-  await store.put('object', [Buffer.from('content')])
-  fault.hold = ({ path }) => path.endsWith('/object') && env.clock.sleep(30_000)
-  const beganMs = env.nowMs
-  assert.equal(String(Buffer.from(await store.get('object'))), 'content')
-  assertWithin(env.nowMs - beganMs, 31_000)
-})
+const onMinio = { isMinio: true }
 
-scene('a read is lost twice: it is repeated as soon as after a timeout', async ({ env, store, fault, assertWithin }) => {
+scene(
+  'a host of MinIO hangs: a read that takes 30 s succeeds',
+  async ({ env, store, fault, assertWithin }) => {
+    await store.put('object', [Buffer.from('content')])
+    fault.hold = ({ path }) => path.endsWith('/object') && env.clock.sleep(30_000)
+    const beganMs = env.nowMs
+    assert.equal(String(Buffer.from(await store.get('object'))), 'content')
+    assertWithin(env.nowMs - beganMs, 31_000)
+  },
+  onMinio,
+)
+
+scene('on another store, a read that hangs is tried four times, and gets no extra time', async ({ env, store, fault, assertWithin }) => {
   let reads = 0
-  fault.hold = ({ path }) => path.endsWith('/object') && reads++ < 2 && forever
+  fault.hold = ({ path }) => path.endsWith('/object') && ++reads && forever
   const beganMs = env.nowMs
-  assert.equal(await store.get('object'), null)
-  assertWithin(env.nowMs - beganMs, 21_000)
+  await assert.rejects(store.get('object'), { kind: 'timeout' })
+  assertWithin(env.nowMs - beganMs, 45_000)
+  assert.equal(reads, 4)
 })
 
-scene('the store answers nothing: reads get no extra time', async ({ env, store, fault, assertWithin }) => {
-  const endMs = env.nowMs + 50_000
-  fault.hold = () => env.nowMs < endMs && forever
-  await assert.rejects(store.get('object'), { kind: 'timeout' })
-  assertWithin(env.nowMs - (endMs - 50_000), 45_000)
-  await env.clock.sleep(30_000)
-})
+scene(
+  'a read is lost twice: it is repeated as soon as after a timeout',
+  async ({ env, store, fault, assertWithin }) => {
+    let reads = 0
+    fault.hold = ({ path }) => path.endsWith('/object') && reads++ < 2 && forever
+    const beganMs = env.nowMs
+    assert.equal(await store.get('object'), null)
+    assertWithin(env.nowMs - beganMs, 21_000)
+  },
+  onMinio,
+)
+
+scene(
+  'the store answers nothing: reads get no extra time',
+  async ({ env, store, fault, assertWithin }) => {
+    const endMs = env.nowMs + 50_000
+    fault.hold = () => env.nowMs < endMs && forever
+    await assert.rejects(store.get('object'), { kind: 'timeout' })
+    assertWithin(env.nowMs - (endMs - 50_000), 45_000)
+    await env.clock.sleep(30_000)
+  },
+  onMinio,
+)
 
 /** Shares its rate evenly among the uploads. Their bytes wait in buffers, so the sender sees no progress and cannot take them back. */
 function lineOf({ clock }, bytesPerMs) {

@@ -50,8 +50,8 @@ export interface Sending {
   /** The length of the body when the caller passed it. A body whose memory was released since is shorter, and is not sent. */
   readonly bytes?: number
   readonly signal?: AbortSignal | undefined
-  /** Set for the read of an object, which may outlast its timeout (`http/patient-reads.ts`). */
-  readonly isRead?: boolean
+  /** Set for a read that may outlast its timeout (`http/patient-reads.ts`). */
+  readonly isPatient?: boolean
 }
 
 /** Parameters that are undefined are left out. */
@@ -100,7 +100,7 @@ export class BucketClient {
       if (bytes !== undefined && bodyBytes(body) !== bytes) throw releasedError()
       const pool = this.#pools[request.queue ?? 'bucket']
       const signed = { method, ...authentication.sign(request, credentials), body: [...mergedChunks(body)], signal }
-      response = await (request.isRead === true ? readPatiently(pool, signed) : pool.request(signed))
+      response = await (request.isPatient === true ? readPatiently(pool, signed) : pool.request(signed))
     } catch (error) {
       throw connectionError(error, doing)
     }

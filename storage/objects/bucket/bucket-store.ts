@@ -138,7 +138,7 @@ export class BucketStore implements ObjectStore {
     this.#prefix = prefix
     this.#clock = clock
     const missing = `${UNUSED_FOLDER}none`
-    this.#answers = new ObjectAnswers(clock, () => this.#upkeep('get', service.get(prefix + missing, reading('get', missing))))
+    this.#answers = new ObjectAnswers(clock, () => this.#upkeep('get', service.get(prefix + missing, reading('get', missing, this.signs))))
     const counted = metered(this, clock, request => this.observeUpkeep(request), 'metadata')
     const probe = new RaceProbe(counted, env)
     this.#guard = new ConditionGuard({
@@ -162,13 +162,13 @@ export class BucketStore implements ObjectStore {
 
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
     if (bytesMax !== undefined) return await this.getRange(key, 0, bytesMax)
-    const sending = reading('get', key)
+    const sending = reading('get', key, this.signs)
     const response = await this.signs.watch(key, this.#read('get', key, sending))
     return response.status === 200 ? response.body : this.#absent(response, sending)
   }
 
   async getRange(key: string, start: number, endExclusive: number): Promise<Uint8Array | null> {
-    const sending = { ...reading('read', key), headers: { range: `bytes=${start}-${endExclusive - 1}` } }
+    const sending = { ...reading('read', key, this.signs), headers: { range: `bytes=${start}-${endExclusive - 1}` } }
     assertRange(start, endExclusive)
     if (start === endExclusive) return (await this.head(key)) === null ? null : new Uint8Array(0)
     const response = await this.#read('get', key, sending)
@@ -180,7 +180,7 @@ export class BucketStore implements ObjectStore {
   }
 
   async head(key: string): Promise<ObjectMeta | null> {
-    const sending = reading('head', key)
+    const sending = reading('head', key, this.signs)
     const response = await this.signs.watch(key, this.#read('head', key, sending))
     return response.status === 200 ? { key, ...this.#service.metaOf(response) } : this.#absent(response, sending)
   }
@@ -352,9 +352,9 @@ export function metaOfHeaders(response: HttpResponse): Omit<ObjectMeta, 'key'> {
   return { bytes: Number(response.header('content-length') ?? 0), modifiedMs: Date.parse(String(response.header('last-modified'))) }
 }
 
-function reading(verb: string, key: string): Sending {
+function reading(verb: string, key: string, signs: ServerSigns): Sending {
   assertKey(key)
-  return { doing: `${verb} ${key}`, queue: keepsSession(key, false) ? 'urgent' : 'objects', isRead: true }
+  return { doing: `${verb} ${key}`, queue: keepsSession(key, false) ? 'urgent' : 'objects', isPatient: signs.locksKeys }
 }
 
 function writing(verb: string, key: string, body: readonly Uint8Array[], signal?: AbortSignal): Sending {

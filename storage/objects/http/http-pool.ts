@@ -47,9 +47,11 @@ export interface HttpRequest {
   readonly signal?: AbortSignal | undefined
   /**
    * If set, a request whose response has not begun stays open when its connection seems dead. It also outlasts its timeout, up to
-   * `EXTENSIONS_MAX` times, while the server answers other requests. Called once, when it would have failed, with a function that ends it.
+   * `EXTENSIONS_MAX` times, while the server answers other requests. Called once, when it would have failed.
    */
-  readonly onOverdue?: (giveUp: () => void) => void
+  readonly onOverdue?: () => void
+  /** Called when the response begins. If it returns false, the request fails, and the body is not downloaded. */
+  readonly wantsResponse?: () => boolean
 }
 
 export class HttpTimeoutError extends Error {
@@ -97,7 +99,8 @@ interface Exchange {
   mayLinger: boolean
   extensions: number
   isOverdue: boolean
-  readonly onOverdue: HttpRequest['onOverdue']
+  onOverdue: HttpRequest['onOverdue']
+  readonly wantsResponse: HttpRequest['wantsResponse']
   readonly response: ResponseReader
   readonly resolve: (response: HttpResponse) => void
   readonly reject: (error: unknown) => void
@@ -155,6 +158,7 @@ export class HttpPool {
         extensions: 0,
         isOverdue: false,
         onOverdue: request.onOverdue,
+        wantsResponse: request.wantsResponse,
         response,
         resolve,
         reject,
@@ -238,7 +242,7 @@ export class HttpPool {
       if (overdue + 1 > OVERDUE_SHARE * this.#options.connectionsMax) return false
       exchange.isOverdue = true
       // The repetition must not take a dead connection that is about to be closed.
-      queueMicrotask(() => onOverdue(() => this.#giveUp(exchange)))
+      queueMicrotask(onOverdue)
     }
     this.#checkIn(exchange, LATE_CHECK_MS)
     return true
@@ -249,6 +253,7 @@ export class HttpPool {
     if (connection !== null && connection.exchange !== exchange) return
     if (connection === null || !isSent(exchange, connection)) return this.#end(exchange, givenUpError())
     exchange.mayLinger = false
+    exchange.onOverdue = undefined
     exchange.timer?.cancel()
     exchange.timer = this.#options.clock.schedule(GIVEN_UP_MS, () => this.#end(exchange, timeoutError(GIVEN_UP_MS)))
   }
@@ -392,6 +397,7 @@ export class HttpPool {
     // A read that has outlasted its timeout says nothing about the usual latency.
     if (!hadHead && exchange.bytes <= smallWriteBytes && exchange.extensions === 0)
       this.#silence?.answered(connection.heardMs - exchange.sentAtMs)
+    if (!hadHead && response.status !== 0 && exchange.wantsResponse?.() === false) return this.#drop(connection, givenUpError())
     if (response.isComplete) return this.#complete(connection, exchange)
     if (hadHead) exchange.arrivedBytes += typeof bytes === 'number' ? bytes : bytes.length
     else if (response.status !== 0) {

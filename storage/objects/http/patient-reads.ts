@@ -6,22 +6,33 @@ import { HttpTimeoutError } from './http-pool.ts'
 import type { HttpPool, HttpRequest } from './http-pool.ts'
 import type { HttpResponse } from './http-response.ts'
 
-/** Like `pool.request`. While the request is overdue, copies of it are sent one after the other, and the first response counts. */
+/**
+ * Like `pool.request`. While the request is overdue, copies of it are sent one after the other. The first response that begins counts, and
+ * no other is downloaded.
+ */
 export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<HttpResponse> {
   const { promise, resolve, reject } = Promise.withResolvers<HttpResponse>()
-  const sendCopies = async (): Promise<void> => {
-    const over = new AbortController()
-    const end = (): void => over.abort()
-    promise.then(end, end)
-    while (!over.signal.aborted) {
-      try {
-        return resolve(await pool.request({ ...request, signal: over.signal }))
-      } catch (error) {
-        if (!(error instanceof HttpTimeoutError)) return reject(error)
-      }
+  const [original, copies] = [new AbortController(), new AbortController()]
+  /** Whichever is answered first aborts the other. */
+  const send = (own: AbortController, other: AbortController, onOverdue?: () => void): Promise<void> => {
+    const wantsResponse = (): boolean => {
+      if (own.signal.aborted) return false
+      other.abort()
+      return true
     }
+    return pool.request({ ...request, signal: own.signal, wantsResponse, ...(onOverdue && { onOverdue }) }).then(resolve)
   }
-  const onOverdue = (giveUp: () => void): void => void sendCopies().then(giveUp)
-  pool.request({ ...request, onOverdue }).then(resolve, reject)
+  const fail = (own: AbortController, other: AbortController, error: unknown): void => {
+    if (own.signal.aborted) return
+    other.abort()
+    reject(error)
+  }
+  const sendCopy = (): void =>
+    void send(copies, original).catch((error: unknown) => {
+      const isWaiting = !copies.signal.aborted && !original.signal.aborted
+      if (isWaiting && error instanceof HttpTimeoutError) sendCopy()
+      else fail(copies, original, error)
+    })
+  send(original, copies, sendCopy).catch((error: unknown) => fail(original, copies, error))
   return promise
 }

@@ -5,20 +5,25 @@ import { skipsOf } from '../../../storage/journal/cluster-state.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { heartbeatKey, journalKey, laneSegmentKey, spareHeartbeatKeys } from '../../../storage/paths.ts'
 import { keysOf } from '../engine/support.ts'
-import { Members, session } from './support.ts'
+import { Members, away, session } from './support.ts'
 
 const LOCK_MS = 120_000
 const isWrite = operation => operation.startsWith('put') || operation === 'delete'
 
-function scenario(name, body, seed = 1) {
+/** Every release reports a write that takes more than half of the session timeout. */
+const isNewWarning = message => !message.startsWith('this broker cannot write its lane')
+
+function scenario(name, body, options = {}) {
   test(name, () => {
-    const cluster = new Members(seed, true)
-    return cluster.env.run(setUp(cluster).then(body))
+    const cluster = new Members(1, true)
+    return cluster.env.run(setUp(cluster, options).then(body))
   })
 }
 
-async function setUp(cluster) {
-  const nodes = await cluster.start(3)
+async function setUp(cluster, options) {
+  for (const id of [0, 1, 2]) await cluster.add(id, options)
+  await cluster.pass(10_000)
+  const { nodes } = cluster
   const topic = await nodes[0].createTopic()
   await cluster.produce([topic])
   const leader = cluster.leaderOf(topic)
@@ -44,7 +49,7 @@ async function setUp(cluster) {
 
 for (const hasHeartbeat of [false, true])
   for (const [latencyMs, limitMs] of [
-    [0, 8000],
+    [0, 10_000],
     [500, 15_000],
     [1300, 21_000],
   ])
@@ -75,8 +80,20 @@ for (const latencyMs of [0, 700])
     }
     void s.leader.broker.produce(s.topic, ['record'])
     await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3)
-    assert.ok(s.now() - skipMs > (latencyMs === 0 ? 9000 : 3000), `${s.now() - skipMs} ms`)
+    assert.ok(s.now() - skipMs > (latencyMs === 0 ? 7000 : 3000), `${s.now() - skipMs} ms`)
   })
+
+scenario(
+  'after a slow write, a locked segment is still skipped before a session of 5 s ends in a failover',
+  async s => {
+    s.leader.gate = operation => (operation === 'putIfAbsent' ? s.cluster.pass(1100) : undefined)
+    await s.cluster.produce([s.topic])
+    s.lock([s.nextSegment()])
+    assert.ok((await s.cluster.produce([s.topic])) < 10_000)
+    await s.assertNoFailover()
+  },
+  { session: { intervalMs: 1000, timeoutMs: 5000 } },
+)
 
 scenario('a broker that dies after a locked heartbeat is replaced in time, and its spare heartbeat is deleted', async s => {
   s.lock([heartbeatKey(s.engine.incarnation)])
@@ -102,14 +119,51 @@ scenario('hosts that end one after the other lock the heartbeat and two spare on
   await s.assertNoFailover()
 })
 
-scenario('writes of a locked heartbeat do not pile up', async s => {
-  const key = heartbeatKey(s.engine.incarnation)
-  let waiting = 0
-  s.leader.gate = (operation, asked) => (operation === 'put' && asked === key && ++waiting ? s.cluster.pass(LOCK_MS) : undefined)
-  await s.cluster.pass(40_000)
-  assert.equal(waiting, 4)
-  await s.assertNoFailover()
+scenario('a broker whose writes hang unless they are empty is replaced in time', async s => {
+  const put = s.cluster.store.put.bind(s.cluster.store)
+  const isOwn = key => key.startsWith(heartbeatKey(s.engine.incarnation))
+  s.cluster.store.put = (key, body) => (isOwn(key) && body.length > 0 ? s.cluster.pass(LOCK_MS) : put(key, body))
+  assert.ok((await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3)) < session.timeoutMs + 1000)
 })
+
+scenario('spare heartbeats do not hide a broker that cannot write its lane', async s => {
+  s.leader.gate = (operation, key) => (isWrite(operation) && !key.includes('.spare-') ? s.cluster.pass(LOCK_MS) : undefined)
+  void s.leader.broker.produce(s.topic, ['record'])
+  await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3, 30_000)
+})
+
+for (const [how, list] of Object.entries({ fail: away, 'take 8 s': cluster => cluster.pass(8000) }))
+  scenario(`while listings ${how}, no broker is cut off, and a dead one is replaced in time`, async s => {
+    s.gateAll(operation => (operation === 'list' ? list(s.cluster) : undefined))
+    await s.cluster.pass(20_000)
+    assert.ok(s.nodes.every(({ member }) => !member.isCutOff))
+    s.leader.kill()
+    assert.ok((await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3)) < session.timeoutMs)
+  })
+
+scenario('a store whose writes all take 2.5 s gets no trial writes or spare heartbeats', async s => {
+  const keys = []
+  s.gateAll((operation, key) => (operation.startsWith('put') ? (keys.push(key), s.cluster.pass(2400)) : undefined))
+  await s.cluster.pass(10_000)
+  keys.length = 0
+  for (let i = 0; i < 10; i++) await s.cluster.produce([s.topic])
+  assert.deepEqual(
+    keys.filter(key => /spare|trial/.test(key)),
+    [],
+  )
+})
+
+scenario(
+  'with a short heartbeat interval, requests that are lost for 3 s cause no failover',
+  async s => {
+    s.leader.gate = () => s.cluster.pass(10_000).then(away)
+    await s.cluster.pass(3000)
+    s.leader.gate = null
+    await s.cluster.pass(30_000)
+    await s.assertNoFailover()
+  },
+  { session: { intervalMs: 500, timeoutMs: 9000 } },
+)
 
 scenario('a broker whose heartbeat is locked still replaces a dead one', async s => {
   const others = s.nodes.filter(node => node !== s.leader)
@@ -177,12 +231,12 @@ scenario('a host that is cut off lists its own drive: no poll succeeds, and its 
   assert.deepEqual([journal.polledMs, s.leader.member.isCutOff], [polledMs, true])
 })
 
-scenario('one write that holds its key for 5 s is not skipped', async s => {
-  const [key, endMs] = [s.nextSegment(), s.now() + 5000]
+scenario('one write that holds its key for 8.5 s is not skipped', async s => {
+  const [key, endMs] = [s.nextSegment(), s.now() + 8500]
   s.gateAll((_, asked) => (asked === key ? s.cluster.pass(Math.max(0, endMs - s.now())) : undefined))
   await s.cluster.produce([s.topic])
   await s.cluster.pass(10_000)
-  assert.deepEqual([s.skips(), s.warnings()], [0, []])
+  assert.deepEqual([s.skips(), s.warnings().filter(isNewWarning)], [0, []])
 })
 
 for (const medianMs of [200, 600])
@@ -201,9 +255,5 @@ for (const medianMs of [200, 600])
     while (outliers < 4) await s.cluster.produce([s.topic])
     assert.equal(s.skips(), 0)
     await s.assertNoFailover()
-    // Every release reports a write that takes more than half of the session timeout.
-    assert.deepEqual(
-      s.warnings().filter(message => !message.startsWith('this broker cannot write its lane')),
-      [],
-    )
+    assert.deepEqual(s.warnings().filter(isNewWarning), [])
   })
