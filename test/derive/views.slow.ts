@@ -73,6 +73,7 @@ test('names and masks in queries', async t => {
       "SELECT id FROM (SELECT id, email || 'key' AS key FROM t)",
       'SELECT * FROM (SELECT user.*, NULL AS key FROM t)',
       ...["'x'", 'sha256(email)', 'left(decode(key), 2)'].map(mask => `SELECT n FROM (SELECT id + 1 AS n, ${mask} AS key FROM t)`),
+      "WITH m AS (SELECT id, sha256(email) AS e, 'user-' || id AS key FROM t) SELECT id, e FROM m",
       'WITH m(n, key) AS (SELECT id + 1, md5(email) FROM t) SELECT n FROM m',
     ])
       await assert.rejects(query(sql), { message: /readers would get the (key|headers) of the source/, hint: /outermost SELECT/ }, sql)

@@ -45,16 +45,15 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
     const isRead = namesIn(others).flat().some(isPart) || renames.some(({ key }) => isPart(key.column))
     // A branch of a union may pad a column that the query reads.
     const isPadded = isRead && nodes.some(({ type }) => type === 'SET_OPERATION_NODE')
-    // A helper column is one of several things that its SELECT computes, and is no constant, hash or change of the part itself.
+    // A helper column is one of several things that a SELECT without hashes computes, and is no constant or change of the part itself.
     const isHelper = (value: Node | undefined): boolean => {
       const [select, inside] = [nodes.find(node => node.select_list?.includes(value!)), [...nodesOf(value)]]
       const computesMore =
         select?.from_table!.type === 'JOIN' ||
         select?.select_list!.some(item => item !== value && item.class !== 'STAR' && !item.column_names)
       const changesPart = sources.some(({ own }) => own.includes(part)) && namesIn(inside).flat().some(isPart)
-      return (
-        computesMore === true && namesIn(inside).length > 0 && !changesPart && !inside.some(node => HASHES.test(node.function_name ?? ''))
-      )
+      const hashes = nodesOf(select?.select_list).some(node => HASHES.test(node.function_name ?? ''))
+      return computesMore === true && namesIn(inside).length > 0 && !changesPart && !hashes
     }
     const given = renamed.map(
       node => leadingItemsOf((node['query_node'] as Node | undefined) ?? node.subquery?.node ?? {})[namesOf(node)!.findIndex(isPart)],
