@@ -77,6 +77,19 @@ test('uses of recursive parts', async t => {
     assert.deepEqual([key, row], ['\b\u0002', { child: part(2), id: 2 }])
   })
 
+  await t.test('a part that is compared with JSON gets JSON, wherever that comes from', async () => {
+    for (const rest of [
+      "WHERE ping = '{}'::JSON",
+      'WHERE ping = json_object()',
+      "WHERE nullif(ping, '{}') IS NULL",
+      "WHERE child = (child -> '$')",
+      "WHERE json_extract(kids[1], '$') IN (kids[1])",
+      "JOIN (VALUES ('{}')) v(x) ON ping = x",
+      "WHERE child = unhex('080' || (items[1].a ->> 'id').replace('5', '2'))",
+    ])
+      await assertRow(`SELECT id FROM t ${rest}`, { id: 1 })
+  })
+
   await t.test('a selected part has the hint for JSON, also if the query takes its bytes', async () => {
     const { hints } = await resultOf('SELECT child, kids, child::BLOB AS raw, hex(kids[1]) AS h, id::JSON AS doc FROM t')
     assert.deepEqual(hints, { child: 'text', kids: 'map', 'kids.*': 'text', raw: 'base64', h: 'text', doc: null })

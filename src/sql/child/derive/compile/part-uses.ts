@@ -26,6 +26,10 @@ const IGNORES_PARTS = /^(operator_is(_not)?_null|len|(array_)?length|cardinality
 const CARRIES = /^(column_ref|operator_(coalesce|try)|case_expr|if|nullif|greatest|least|struct_(pack|insert|update|concat))$/
 const TAKES_ITEM = /^((list|array|struct)_(extract|element|first|last|any_value|min|max|reduce)|map_extract_value|un(nest|list))$/
 const MAKES_LIST = /^((list|array|map)(?!_(to_|string_agg|aggr))(_\w+)?|element_at|flatten|apply|filter|repeat|\|\|)$/
+const COMPARES = /^(compare_|list_|array_|nullif)/
+/** Stands for JSON text that is no part, and is followed like one. A part that is compared with it gets JSON. */
+const jsonText: Held = { part: { name: '', type: 'string' }, path: [] }
+const isPart = ({ part }: Held): boolean => part !== jsonText.part
 
 export class PartUses {
   /** With `isDecoded` false on the parts whose columns have bytes. */
@@ -41,7 +45,7 @@ export class PartUses {
   /** `only` gives all expressions the same form. */
   constructor(query: Node, sources: readonly QuerySource[], only?: Form) {
     const tables = sources.flatMap(({ paths, fields }) => paths.map(path => [folded(path.join('.')), partsIn(fields)] as const))
-    for (const held of this.#rowOf(query, new Map(tables), [])) {
+    for (const held of this.#rowOf(query, new Map(tables), []).filter(isPart)) {
       const isRaw = /^(key|value)$/.test(held.path.join())
       // Keys and headers are never copied.
       const name = held.name ?? (/^(key|headers)$/.test(held.path[0]!) ? column('key') : undefined)
@@ -128,7 +132,7 @@ export class PartUses {
   /** UNNEST makes a column of each member of a struct, and with an option also of the members within them. */
   #columnsOf(item: Node, name: string, scope: readonly Held[]): Held[] {
     const [value, option] = /^un(nest|list)$/i.test(item.function_name ?? '') ? argumentsOf(item) : []
-    if (value === undefined || (option === undefined && this.#passedBy(value, scope).every(({ path }) => path[0] === '*')))
+    if (value === undefined || (option === undefined && this.#passedBy(value, scope).every(one => !isPart(one) || one.path[0] === '*')))
       return within(name, this.#passedBy(item, scope))
     return this.#valueOf(value, scope).map(held => {
       const last = option === undefined ? 0 : held.path.findLastIndex(step => step !== '*')
@@ -167,14 +171,19 @@ export class PartUses {
       held = [...(isLambda(operand) && /transform|apply/.test(kind) ? [] : held), ...(operand.alias ? within(operand.alias, value) : value)]
     }
     const texts = operands.map(literalOf).flatMap(one => (one?.kind === 'STRING' ? (one.text ?? '') : []))
-    const [whole, isBinary] = [held.filter(({ path }) => path.length === 0), operands.some(isCastToBytes)]
+    const [whole, isBinary] = [held.filter(one => isPart(one) && one.path.length === 0), operands.some(isCastToBytes)]
+    const meetsJson = COMPARES.test(kind) && !held.every(isPart)
+    if (meetsJson && kind === 'nullif') this.#take(held, 'json')
     if (CARRIES.test(kind) || node['subquery_type'] === 'SCALAR') return held
     if (TAKES_ITEM.test(kind)) return this.#below(held, texts[0])
     if (IGNORES_PARTS.test(kind)) return this.#take(kind.startsWith('len') ? whole : [], 'json')
-    if (TAKES_BYTES.test(kind) || isCastToBytes(node)) return this.#take(held, texts.some(text => text.startsWith('{')) ? 'json' : 'bytes')
+    if (TAKES_BYTES.test(kind) || isCastToBytes(node)) return this.#take(held, meetsJson ? 'json' : 'bytes')
     if (kind === '||' && whole.length === 1 && !isBinary) return this.#take(held, 'json')
     if (kind === 'map_entries') return within('*', within('value', this.#below(held)))
-    return MAKES_LIST.test(kind) ? within('*', this.#below(held)) : this.#take(held, 'json')
+    if (MAKES_LIST.test(kind)) return within('*', this.#below(held))
+    this.#take(held, 'json')
+    const isJson = held.length > 0 || /json|lambda|->>/i.test(kind + castOf(node)) || literalOf(node)?.text?.startsWith('{') === true
+    return isJson && !/^(encode|unhex|from_(hex|base64))$/.test(kind) ? [jsonText] : []
   }
 }
 
@@ -207,7 +216,11 @@ function operandsOf(node: object): Node[] {
 }
 
 function isCastToBytes(node: Node): boolean {
-  return /"(blob|bytea|(var)?binary)"/i.test(JSON.stringify(node['type_expr'] ?? null))
+  return /"(blob|bytea|(var)?binary)"/i.test(castOf(node))
+}
+
+function castOf(node: Node): string {
+  return JSON.stringify(node['type_expr'] ?? null)
 }
 
 function nameOf({ alias, column_names: names }: Node): string {
