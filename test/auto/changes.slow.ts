@@ -39,7 +39,5 @@ test(`${Number(runs) * histories} histories of schemas, from seed ${seed}`, { sk
   }
   t.diagnostic(JSON.stringify(counts))
   assert.equal((await exited)[0], 0)
-  const todo = counts['emptied without a warning'] > 0 && 'SQL does not count a struct in another column if all its fields are NULL'
-  await t.test('SQL warns of each record that has lost its last field', { todo }, () => assert.ok(!todo))
   assert.ok(counts['histories'] === Number(runs) * histories && counts['derived values'] > 0 && counts['table values'] > 0)
 })

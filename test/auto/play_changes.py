@@ -183,8 +183,10 @@ class Topic:
                 # Only a record that has lost its last field may be in another column.
                 if not history.has_emptied(name):
                     self.differs(history, text)
+                elif self.select(".".join((*root, name)))[1]:
+                    counts["emptied with a warning"] += 1
                 else:
-                    counts["emptied with a warning" if self.select(".".join((*root, name)))[1] else "emptied without a warning"] += 1
+                    self.differs(history, f"{text}, and SQL does not warn")
 
 
 def played(seed):

@@ -74,6 +74,23 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect("SELECT count(decode(value, 'replace')) FROM late", [[2]], /"value" is NULL in 1 row of late/)
   })
 
+  test('a struct in another column is counted even if it has no values', async () => {
+    const version = (...fields: object[]) => {
+      const list = { type: 'array', items: 'Extra' }
+      return idOf('emptied-value', 'Order', { name: 'one', type: JSON.parse(record('Extra', ...fields)) }, { name: 'all', type: list })
+    }
+    await create('emptied', 'auto')
+    await flushed('emptied', withId(await version(optional('note', 'string')), avro(0, 0)))
+    await flushed('emptied', withId(await version(), avro(0)))
+    const sql = 'SELECT count(one), count("all") FROM emptied'
+    await eventually(
+      'the backfill',
+      async () => !/backfill/.test((await api.call('POST /sql', { sql })).warnings.join().replace(/coalesce.*/, '')),
+    )
+    await expect(sql, [[1, 1]], /"one": 1 row in "one_struct".*"all": 1 row in/)
+    await expect('SELECT count(one), count(one_struct) FROM emptied', [[1, 1]])
+  })
+
   test('a star says that a table with auto has no columns yet', async () => {
     await create('waiting', 'bytes', { 'bayou.table.retype.bytes.max': '0' })
     await flushed('waiting', '{"amount":1}', '{"amount":2}')

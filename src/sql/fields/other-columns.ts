@@ -30,7 +30,9 @@ export async function siblingWarnings(
     return [...others].filter(other => other !== column && !isKnown(other)).map(other => ({ column, other }))
   })
   if (pairs.length === 0) return []
-  const counts = pairs.map(({ column, other }) => `count(*) FILTER (${valuesIn([column], 't')} = 0 AND ${valuesIn([other], 't')} > 0)`)
+  const counts = pairs.map(
+    ({ column, other }) => `count(*) FILTER (${valuesIn([column], 't')} = 0 AND ${valuesIn([asWhole(other)], 't')} > 0)`,
+  )
   const [row] = (await job.select(`SELECT ${counts.join(', ')} FROM ${view.rows} t WHERE ${view.filter}`, 1, 'covered')).rows as [number[]]
   const lacks = pairs.flatMap(({ column, other }, at) =>
     row[at] === 0 ? [] : `${pathText(column.names)}: ${rowsText(row[at]!)} in ${pathText(other.names)}`,
@@ -41,6 +43,12 @@ export async function siblingWarnings(
     `Rows of ${view.topic} have a field in another column, because its type, name or spelling differs (${listText(lacks)}). ` +
       `coalesce reads both. ${hasChanged ? cureOf(view) : ''}`.trim(),
   ]
+}
+
+/** A struct, or a list or map of structs, counts as a value even if it has none inside. */
+function asWhole(column: Column): Column {
+  const end = column.steps.findLastIndex(step => typeof step === 'string') + 1
+  return column.children.length === 0 ? column : { ...column, children: [], steps: column.steps.slice(0, end) }
 }
 
 function differsInSpelling(column: Column, other: Column): boolean {
