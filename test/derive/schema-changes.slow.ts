@@ -1,6 +1,7 @@
 /** What the query of a derived topic sees of records whose schema is newer or older than its own. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { planOf } from '../../src/sql/derive/plan.ts'
 import { jobInProcess } from '../sql/in-process.ts'
 import { bytesOf, record } from '../storage/values/layouts/support.ts'
 import { compiled, register } from './in-process.ts'
@@ -66,6 +67,36 @@ test('changes of the schema of a source', async t => {
     const [first, second] = [avro(card), avro([cash, card])]
     const rows = await run('SELECT brand, upper(brand) AS b FROM t', first('a'), second(1, 'b'), second(0, 7))
     assert.deepEqual(rows, ['{"brand":"b","b":"B"}', '{"brand":null,"b":null}'])
+  })
+
+  await t.test('a top-level record that is renamed with an alias keeps its fields', async () => {
+    const fields = [{ name: 'make', type: 'string', aliases: ['brand'] }]
+    const renamed = avro({ type: 'record', name: 'Chip', aliases: ['Card'], fields })
+    assert.deepEqual(await run('SELECT brand, upper(brand) AS b FROM t', avro(card)('a'), renamed('b')), ['{"brand":"b","b":"B"}'])
+  })
+
+  await t.test("the query's Protobuf schema is chosen by the message of a record, not by the first of its file", async () => {
+    const money = 'message Money { int64 cents = 1; }'
+    const payment = proto(`package pay; message Payment { int32 id = 1; } ${money}`)('0801')
+    const first = proto('package shop; message Order { string status = 2; }')('120161')
+    const second = proto(`package shop; ${money} message Order { string state = 2; }`)('')
+    const { run } = await compiled(job, 'SELECT status, upper(status) AS s FROM t', { t: [payment, first] })
+    const { values } = await run([Buffer.concat([second.subarray(0, 5), bytesOf('0202 120162')])])
+    assert.deepEqual(values, ['{"status":"b","s":"B"}'])
+  })
+
+  await t.test('a query that names the branches of an older union still gets them', async () => {
+    const wide = orders(['null', card, cash])(1, 1, 'visa')
+    const narrow = orders(['null', card])(2, 1, 'amex')
+    // Release 0.9.0 had the columns of both schemas, and stored the newest schema first.
+    const read = stored => {
+      const plan = planOf(stored)
+      return { ...plan, sources: [{ ...plan.sources[0], schemaIds: [narrow, wide].map(value => value.readInt32BE(1)) }] }
+    }
+    const rows = async (sql: string, known: Buffer) => (await (await compiled(job, sql, { t: [known] }, read)).run([wide])).values
+    assert.deepEqual(await rows("SELECT id FROM t WHERE payment.Card.brand = 'visa'", wide), ['{"id":1}'])
+    assert.deepEqual(await rows('SELECT payment.Card.brand FROM t', wide), ['{"brand":"visa"}'])
+    assert.deepEqual(await rows('SELECT payment.brand FROM t', narrow), ['{"brand":"visa"}'])
   })
 
   await t.test('a renamed symbol of Protobuf keeps its name, and a new one has its own', async () => {

@@ -7,14 +7,13 @@ import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SizedSchema } from '../../../storage/schemas/schema-layouts.ts'
 import { schemaKey } from '../../../storage/values/auto/marks.ts'
-import { simpleName } from '../../../storage/values/auto/matching.ts'
-import { versionIn, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
-import { allMessages } from '../../../storage/values/layout/layout.ts'
+import { readersAmong, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueOptions } from '../../../storage/values/value-encoder.ts'
 import { formatsOf } from '../../topics/topic-log-config.ts'
 import type { Config } from '../../config/settings.ts'
+import { columnsOf } from '../child/derive/relations.ts'
 import { SCHEMA_COLUMNS_MAX } from './calls.ts'
 import type { SourcePlan } from './plan.ts'
 
@@ -28,7 +27,7 @@ export class SourceSchemas {
   readonly #found = new Map<SchemaRef, SizedSchema>()
   /** The schemas that the source had when the query was set, the newest first. */
   #known: { readonly id: number; readonly layout: Layout }[] | undefined
-  readonly #readers = new WeakMap<SizedSchema, Layout>()
+  readonly #readers = new WeakMap<SizedSchema, readonly Layout[]>()
   #latest: SizedSchema | undefined
   #foreign: ReadonlySet<SchemaRef> = new Set()
 
@@ -75,19 +74,22 @@ export class SourceSchemas {
   async find(refs: readonly SchemaRef[]): Promise<void> {
     const findOne = async (ref: SchemaRef): Promise<void> => {
       const found = answered(await this.#layouts.byRef(ref))
-      if (typeof found.schema !== 'string') this.#readers.set(found, this.#readerOf(withDeclaredTypes(found.schema), found.id))
+      if (typeof found.schema !== 'string') this.#readers.set(found, this.#readersOf(withDeclaredTypes(found.schema), found.id))
       this.#found.set(ref, found)
     }
     await Promise.all(refs.map(findOne))
     this.#foreign = await foreignRefs(this.#layouts, this.#config.subject, this.#latest, [...this.#found])
   }
 
-  #readerOf(writer: Layout, id = Infinity): Layout {
-    const all = this.#known ?? []
-    const known = all.find(({ layout }) => versionIn(layout, writer) !== null) ?? all.find(({ layout }) => shareMessage(layout, writer))
-    if (known === undefined) return writer
-    const isOlder = id <= known.id || this.#plan.schemaIds.includes(id)
-    return { ...known.layout, queried: isOlder ? 'older' : 'newer' }
+  #readersOf(writer: Layout, id = Infinity): Layout[] {
+    const { schemaIds, fields, copies = [], texts = [] } = this.#plan
+    const named = [...columnsOf(fields).map(column => column.fields), ...[...copies, ...texts].map(one => one?.path ?? [])]
+    const paths = named.filter(path => path.length > 1)
+    const all = (this.#known ?? []).map((known): Layout => {
+      const isOlder = id <= known.id || schemaIds.includes(id)
+      return { ...known.layout, queried: isOlder ? 'older' : 'newer', paths }
+    })
+    return readersAmong(all, writer)
   }
 }
 
@@ -100,12 +102,4 @@ export function valuesConfigOf(configs: SourcePlan['configs'], config: Config): 
 function answered(found: SizedSchema): SizedSchema {
   if (found.schema === 'registry') throw new Error('the schema registry does not answer')
   return found
-}
-
-/** Any message of a Protobuf file can be the root of a value. */
-function shareMessage(a: Layout, b: Layout): boolean {
-  const namesIn = ({ messages = [] }: Layout): string[] =>
-    allMessages(messages).flatMap(({ name, type }) => (type === null ? [] : simpleName(name)))
-  const names = new Set(namesIn(a))
-  return namesIn(b).some(name => names.has(name))
 }

@@ -8,6 +8,7 @@ import type { Layout } from '../layout/layout.ts'
 import { place } from '../layout/placement.ts'
 import type { ValueSchema } from '../schema-growth.ts'
 import type { SchemaRef } from '../schema/schema-ids.ts'
+import type { FileSchemas } from '../schema/schema-readers.ts'
 import { schemaKey, shortHash } from './marks.ts'
 import type { RecordPart } from './marks.ts'
 import { areVersions, simpleName } from './matching.ts'
@@ -31,9 +32,9 @@ export function withDeclaredTypes(layout: Layout): Layout {
  * `writer` must already have passed `withDeclaredTypes` and, for Protobuf, have its message as the root. `newest` has the newest version of
  * each schema, keyed by `schemaKey(part, ref)`.
  */
-export function readingOf(part: RecordPart, ref: SchemaRef, writer: Layout, newest: ReadonlyMap<string, Layout> | undefined): Reading {
-  const found = newest?.get(schemaKey(part, ref))
-  const reader = (found && versionIn(withDeclaredTypes(found), writer)) ?? writer
+export function readingOf(part: RecordPart, ref: SchemaRef, writer: Layout, newest: FileSchemas['newest']): Reading {
+  const found = [newest?.get(schemaKey(part, ref)) ?? []].flat()
+  const reader = found.flatMap(layout => versionIn(withDeclaredTypes(layout), writer) ?? [])[0] ?? writer
   const layout = resolve(writer, reader)
   const message = writer.format === 'protobuf' ? (writer.root as number) : undefined
   // A writer that is newer than a query keeps the order and the set of its own fields.
@@ -50,6 +51,15 @@ export function versionIn(newer: Layout, writer: Layout): Layout | null {
   if (typeof writer.root === 'number' && typeof newer.root === 'number')
     return areVersions(writer, writer.root, newer, newer.root) ? newer : null
   return newer
+}
+
+/** Returns the first of these schemas that has a version of the writer's root, for each root: in Protobuf, any message can be one. */
+export function readersAmong(schemas: readonly Layout[], writer: Layout): Layout[] {
+  if (writer.format === 'avro') return schemas.filter(schema => versionIn(schema, writer) !== null).slice(0, 1)
+  const messagesIn = ({ messages = [] }: Layout): string[] =>
+    allMessages(messages).flatMap(({ name, type }) => (type === null ? [] : simpleName(name)))
+  const unmatched = new Set(messagesIn(writer))
+  return schemas.filter(schema => messagesIn(schema).filter(name => unmatched.delete(name)).length > 0)
 }
 
 /** The full name of the root of a layout, if it has one. */

@@ -82,14 +82,15 @@ class Resolver {
     return index
   }
 
-  #type(written: LayoutType, read: LayoutType): LayoutType {
+  /** `field` is the reader's name for the Avro field or branch that has the type. */
+  #type(written: LayoutType, read: LayoutType, field?: string): LayoutType {
     const [from, to] = [resolved(written, this.#writer), resolved(read, this.#reader)]
     if (this.#indexes.size > pairsMax) return this.#copy(written, this.#writer)
-    if (kindOf(from) === 'union' || kindOf(to) === 'union') return this.#union(written, read)
+    if (kindOf(from) === 'union' || kindOf(to) === 'union') return this.#union(written, read, field)
     if (typeof from !== 'string' && typeof to !== 'string') {
       const pair = `${written as number} ${read as number}`
-      if (from[0] === 'array' && to[0] === 'array') return ['array', this.#type(from[1], to[1])]
-      if (from[0] === 'map' && to[0] === 'map') return ['map', this.#type(from[1], to[1]), this.#type(from[2], to[2])]
+      if (from[0] === 'array' && to[0] === 'array') return ['array', this.#type(from[1], to[1], field)]
+      if (from[0] === 'map' && to[0] === 'map') return ['map', this.#type(from[1], to[1]), this.#type(from[2], to[2], field)]
       if (from[0] === 'enum' && to[0] === 'enum') return this.#indexOf(pair, () => this.#enum(from, to, read as number))
       if (from[0] === 'record' && to[0] === 'record') {
         const isAvro = this.#writer.format === 'avro'
@@ -139,12 +140,12 @@ class Resolver {
     if (filled.length > 0) this.#filled[index] = filled
     return own.map(field => {
       const [[name, type], match] = [field, matches.get(field)]
-      return match === undefined ? [name, this.#copy(type, writer)] : [match[0], this.#type(type, match[1])]
+      return match === undefined ? [name, this.#copy(type, writer)] : [match[0], this.#type(type, match[1], match[0])]
     })
   }
 
   /** Resolves two types of which at least one is a union, and gives the result the reader's form: a struct with a field for each branch, or not. */
-  #union(written: LayoutType, read: LayoutType): LayoutType {
+  #union(written: LayoutType, read: LayoutType, field: string | undefined): LayoutType {
     const [writer, reader] = [this.#writer, this.#reader]
     const [from, to] = [branchesOf(written, writer), branchesOf(read, reader).filter(hasValue)]
     const [values, wasStruct, isRoot] = [from.filter(hasValue), isStruct(written, writer), isRootUnion(written, writer)]
@@ -154,7 +155,7 @@ class Resolver {
     const branches = from.map((branch): LayoutField => {
       const match = matches.get(branch)
       if (match === undefined) return [branch[0], this.#copy(branch[1], writer)]
-      const type = this.#type(branch[1], match[1])
+      const type = this.#type(branch[1], match[1], toStruct || wasStruct ? match[0] : field)
       return toStruct && !wasStruct ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
     })
     if (kindOf(resolved(written, writer)) !== 'union') return branches[0]![1]
@@ -169,11 +170,23 @@ class Resolver {
     if (from.length === 1 && to.length === 1 && !isRoot)
       return ['union', [...branches, values.length === 1 ? nullBranch : [to[0]![0], this.#copy(to[0]![1], reader)]]]
     const isRecord = main >= 0 && isGroup(resolved(from[main]![1], writer))
-    if (!wasStruct || main < 0 || (isRoot && !isRecord)) return ['union', branches]
+    if (!wasStruct || main < 0 || (isRoot && !isRecord) || this.#namesBranches(field, values, to)) return ['union', branches]
     // In a table, a branch that the reader lacks keeps its field in the struct. So does another type of event at the top level.
     const staysField = isRecord && (isRoot || reader.queried === undefined)
     const unresolved = staysField ? [] : [...from.keys()].filter(at => hasValue(from[at]!) && !matches.has(from[at]!))
     return mergedAs((branch, at) => (matches.has(from[at]!) ? branch[1] : wrapped(branch)), unresolved)
+  }
+
+  /**
+   * Whether a query reads a field only by the branches of the writer's union, which `read` no longer has. Release 0.9.0 had no other names
+   * for such values, so they stay where its queries expect them.
+   */
+  #namesBranches(field: string | undefined, branches: readonly LayoutField[], read: readonly LayoutField[]): boolean {
+    if (field === undefined || this.#reader.queried !== 'older') return false
+    const named = (this.#reader.paths ?? []).flatMap(path => path.filter((_, at) => path[at - 1] === field))
+    const members = read.map(([, type]) => resolved(type, this.#reader)).flatMap(type => (isGroup(type) ? type[1] : []))
+    const has = (all: readonly LayoutField[], name: string): boolean => all.some(([own]) => own === name)
+    return named.length > 0 && named.every(name => has(branches, name) && !has(members, name))
   }
 
   // ---- Protobuf ---------------------------------------------------------------------------------------------------------------

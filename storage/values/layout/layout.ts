@@ -77,6 +77,8 @@ export interface Layout {
   readonly filled?: Readonly<Record<number, readonly FilledField[]>>
   /** Set on the schema of a derived topic's query, and on the layouts resolved against it: how the writer's schema relates to that one. */
   readonly queried?: 'older' | 'newer'
+  /** On the schema of a query: the paths of the nested fields that the query names. */
+  readonly paths?: readonly (readonly string[])[]
 }
 
 export interface NamedType {
