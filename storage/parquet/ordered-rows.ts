@@ -9,7 +9,6 @@
  * Files that we wrote (sorted, disjoint) cost one pass and no copies. Rows without an offset are skipped, because they are no messages yet.
  * If two rows have the same offset, only the first one found is visited.
  */
-import { templatesMax } from '../values/typed-columns.ts'
 import { ascending } from './ascending.ts'
 import { readFooter } from './byte-source.ts'
 import type { RangeReader } from './byte-source.ts'
@@ -524,7 +523,7 @@ function endOfStretch(picks: readonly Pick[]): number | null {
   return stretchBlocks * rows <= 2 * entries.length * rowsBefore ? end : null
 }
 
-/** Returns the result of `visit`. If the chunk has too many bytes or templates, skips `visit` and returns a lower row limit for the next attempt. */
+/** Returns the result of `visit`. If the chunk takes too much memory, skips `visit` and returns a lower row limit for the next attempt. */
 async function visitChunk(
   picks: readonly Pick[],
   columns: ReadonlySet<string>,
@@ -535,8 +534,7 @@ async function visitChunk(
   const firstOffset = picks[0]!.group.offsets[picks[0]!.from]
   const rows = picks.reduce((sum, { from, to }) => sum + to - from, 0)
   const isOneOffset = picks.every(({ group, from, to }) => group.offsets[from] === firstOffset && group.offsets[to - 1] === firstOffset)
-  const isTooLarge = (staged: RowColumns): boolean =>
-    !isOneOffset && (staged.payloadBytes > stagedBytesMax || staged.typed?.templates.length === templatesMax)
+  const isTooLarge = (staged: RowColumns): boolean => !isOneOffset && staged.payloadBytes > stagedBytesMax
   const fewerThan = (staged: RowColumns) => ({ rowsMax: Math.max(1, Math.floor(Math.min(rows, staged.rows) / 2)) })
   const [only] = picks
   if (picks.length === 1 && only?.group.isInOrder === true) {

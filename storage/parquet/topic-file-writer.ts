@@ -21,7 +21,7 @@ import type { NullCounts, Range, RowColumns } from './row-columns.ts'
 import { packed, writeRowGroup, writeTopicFile } from './format/row-group-writer.ts'
 import type { ChangeType, RowBounds, WrittenRowGroup } from './format/row-group-writer.ts'
 import { borderShare, isWorthKeeping, rowBytes, rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
-import { sharesTemplates } from './template-limit.ts'
+import { isWorthNewTemplates } from './template-limit.ts'
 import { topicColumns } from './topic-schema.ts'
 import type { TopicColumn } from './topic-schema.ts'
 
@@ -184,7 +184,7 @@ export class TopicFileWriter {
   cutAtTemplateLimit(): void {
     const { typed, rows } = this.columns
     if (typed === null || typed.templates.length < templatesMax || this.#outgrowsTemplates) return
-    if (this.takesSmallGroups && sharesTemplates(typed, rows)) this.#cut()
+    if (this.takesSmallGroups && isWorthNewTemplates(typed, rows)) this.#cut()
     else this.#outgrowsTemplates = true
   }
 

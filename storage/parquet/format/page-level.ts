@@ -78,6 +78,11 @@ export class ColumnLevels {
     this.#level = level
   }
 
+  /** Returns levels that have learned nothing yet. */
+  fresh(): ColumnLevels {
+    return new ColumnLevels(this.#level)
+  }
+
   of(path: readonly string[]): PageLevel {
     const name = path.join('.')
     const level = this.#columns.get(name) ?? new PageLevel(this.#level)

@@ -134,7 +134,8 @@ function templateChunk(
   page: PageBuffer,
 ): WrittenChunk {
   const leaf = { path: [templateColumn], physical: physical.byteArray, encoding: encoding.rleDictionary, annotation: annotations.text }
-  const chunk = new Chunk(leaf, codec, page)
+  // The indexes of the last row group hardly shrink. At the fast level that they chose, the dictionary would be five times as large.
+  const chunk = new Chunk(leaf, { compression: codec.compression, levels: codec.levels.fresh() }, page)
   page.clear()
   for (const template of templates) page.plainBytes(template)
   chunk.endDictionary(templates.length)

@@ -1,4 +1,4 @@
-/** A rewrite stores no row as bytes that its flush had in columns alone, unless keys come in random order. */
+/** A rewrite stores no row as bytes that its flush had in columns alone, unless further templates cost more than the bytes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
@@ -7,6 +7,7 @@ import { GrowingColumns, encodeGrowing } from '../../../storage/flush/growing-co
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
+import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { seededRandom } from '../../support/env.ts'
 
 const parquet = new InlineParquet()
@@ -15,12 +16,14 @@ const ROWS = 3600
 const layout = { compression: 'zstd' }
 const range = length => Array.from({ length }, (_, n) => n)
 const names = 'campaign channel coupon device experiment gift language partner region segment store warehouse'.split(' ')
-const shuffled = () =>
-  names
+const shuffled = (keys = names) =>
+  keys
     .map(name => [random(), name])
     .toSorted(([a], [b]) => a - b)
     .map(([, name]) => name)
-const eventOf = (id, labels) => JSON.stringify({ id, labels: Object.fromEntries(labels.map(name => [name, `v${id % 50}`])) })
+const page = 'https://shop.example.com/catalog/garden/furniture/tables?sort=price&direction=ascending'
+const eventOf = (id, labels, more = { page }) =>
+  JSON.stringify({ id, ...more, labels: Object.fromEntries(labels.map(name => [name, `v${id % 50}`])) })
 const labeled = range(ROWS).map(id => eventOf(id, shuffled().slice(0, id % 6)))
 
 /** Returns a file for each list of offsets, and the options that typed the last one. */
@@ -64,17 +67,33 @@ test('merges and backfills end a row group at the limit of templates', async () 
     assert.deepEqual(await shapeOf(written, labeled), { rowGroups: 2, hasRowsTwice: false })
 })
 
-test('so does a merge of files whose offsets interleave', async () => {
+test('a merge of files whose offsets interleave copies no row more than twice', async t => {
   const { files } = await flushed(labeled, interleaved)
-  assert.deepEqual(await shapeOf(await byOffset(files), labeled), { rowGroups: 2, hasRowsTwice: false })
+  const { mock } = t.mock.method(TypedColumns.prototype, 'copyRow')
+  const merged = await byOffset(files)
+  assert.ok(mock.callCount() <= 2 * ROWS, `${mock.callCount()} copies of ${ROWS} rows`)
+  await shapeOf(merged, labeled)
 })
 
-for (const [name, labelsOf] of Object.entries({
-  'all messages': () => shuffled().slice(0, 8),
-  'half of the messages': id => (id % 2 === 0 ? names : shuffled()),
+test('the templates of later row groups are compressed as well as those of the first', async () => {
+  const { files } = await flushed(labeled, inTurn)
+  const { rowGroups } = footerOf(
+    joinBody((await parquet.mergeByOffset({ ...layout, files, partitionColumn: 0, rowGroupRows: 1200 })).parquet),
+  )
+  const sizes = rowGroups.map(({ chunks }) => chunks.find(({ column }) => column === 'valueTemplate')).map(({ start, end }) => end - start)
+  assert.ok(sizes.length > 1 && Math.max(...sizes) < 1.2 * sizes[0], `the templates take ${sizes.join(', ')} bytes`)
+})
+
+for (const [name, messageOf] of Object.entries({
+  'keys in random order': id => eventOf(id, shuffled().slice(0, 8)),
+  'keys in random order in half of the messages': id => eventOf(id, id % 2 === 0 ? names : shuffled()),
+  'keys in 1,440 random orders': id => eventOf(id, [...shuffled(names.slice(0, 6)), ...shuffled(names.slice(6, 8))]),
+  'long messages with keys in 1,440 random orders': id =>
+    eventOf(id, [...shuffled(names.slice(0, 6)), ...shuffled(names.slice(6, 8))], { page: page.repeat(8) }),
+  'messages that are far smaller than their templates': id => eventOf(id, shuffled().slice(0, id % 6), {}),
 })) {
-  test(`keys in random order make no small row groups: ${name}`, async () => {
-    const messages = range(ROWS).map(id => eventOf(id, labelsOf(id)))
+  test(`${name} make no small row groups`, async () => {
+    const messages = range(ROWS).map(messageOf)
     const { files } = await flushed(messages, inTurn)
     assert.deepEqual(await shapeOf(await byOffset(files), messages), { rowGroups: 1, hasRowsTwice: true })
   })
