@@ -85,9 +85,26 @@ test('uses of recursive parts', async t => {
       "WHERE child = (child -> '$')",
       "WHERE json_extract(kids[1], '$') IN (kids[1])",
       "JOIN (VALUES ('{}')) v(x) ON ping = x",
+      "JOIN (VALUES ('{}')) v(ping) USING (ping)",
+      "WHERE ping IN (SELECT '{}')",
       "WHERE child = unhex('080' || (items[1].a ->> 'id').replace('5', '2'))",
     ])
       await assertRow(`SELECT id FROM t ${rest}`, { id: 1 })
+  })
+
+  await t.test('a part that is compared with bytes gets bytes, also in a subquery or by USING', async () => {
+    for (const rest of [
+      "WHERE child IN (SELECT unhex('0802'))",
+      "JOIN (VALUES ('')) v(ping) USING (ping)",
+      "WHERE nullif(ping, '') IS NULL",
+    ])
+      await assertRow(`SELECT id, kids[1].id AS kid FROM t ${rest}`, { id: 1, kid: 3 })
+  })
+
+  await t.test('the value of the record has the bytes of a part that a filter parses, unless the query asks for JSON', async () => {
+    const valueOf = async (item: string) =>
+      (await (await compiled(job, `SELECT ${item} AS value FROM t WHERE (child ->> 'id') = '2'`, { t: [value] })).run()).values
+    assert.deepEqual([await valueOf('child'), await valueOf('child::VARCHAR')], [['\b\u0002'], [JSON.stringify(part(2))]])
   })
 
   await t.test('a selected part has the hint for JSON, also if the query takes its bytes', async () => {

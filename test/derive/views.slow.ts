@@ -10,6 +10,8 @@ import { apiOf, caughtUp, clusterOf, consumed, create, send, stopped } from './s
 const person = { id: 1, email: 'Ann@example.org', at: '2024-12-31T21:00:00-05:00', user: { "it's": 'x', key: 'k' }, items: [{ "it's": 2 }] }
 const overOne = (name: string) => `SELECT id, (SELECT ${name}(x) OVER () FROM range(1) AS r(x)) AS n FROM t`
 
+const pairs = "t, unnest(string_split(email, '&')) u(pair)"
+
 test('names and masks in queries', async t => {
   const job = await jobInProcess(t)
   const query = (sql: string) => compiled(job, sql, { t: [person], u: [person] })
@@ -73,19 +75,22 @@ test('names and masks in queries', async t => {
       "SELECT id FROM (SELECT id, email || 'key' AS key FROM t)",
       'SELECT * FROM (SELECT user.*, NULL AS key FROM t)',
       ...["'x'", 'sha256(email)', 'left(decode(key), 2)'].map(mask => `SELECT n FROM (SELECT id + 1 AS n, ${mask} AS key FROM t)`),
-      "WITH m AS (SELECT id, sha256(email) AS e, 'user-' || id AS key FROM t) SELECT id, e FROM m",
       'WITH m(n, key) AS (SELECT id + 1, md5(email) FROM t) SELECT n FROM m',
+      ...["'user-' || id AS key", 'id AS key', 'left(email, 1) AS key', "MAP {'id': id::VARCHAR} AS headers"].map(
+        mask => `WITH m AS (SELECT id, sha256(email) AS e, ${mask} FROM t) SELECT id, e FROM m`,
+      ),
+      "WITH p AS (SELECT split_part(email, '@', 2) AS key, split_part(email, '@', 1) AS name FROM t) SELECT name FROM p",
+      ...["'user-' || id", "split_part(pair, '=', 1)"].map(mask => `SELECT pair FROM (SELECT pair, ${mask} AS key FROM ${pairs})`),
     ])
       await assert.rejects(query(sql), { message: /readers would get the (key|headers) of the source/, hint: /outermost SELECT/ }, sql)
     for (const select of ['*', 'id, key', '* EXCLUDE (key), NULL AS key'])
       assert.equal((await rowOf(`WITH m AS (SELECT id, NULL AS key FROM t) SELECT ${select} FROM m`)).key, null)
   })
 
-  await t.test('an inner column of that name which the query reads, or computes beside others, gets a warning at most', async () => {
+  await t.test('an inner column of that name which the query reads, or splits from a pair, gets a warning at most', async () => {
     const lost = {
-      "WITH p AS (SELECT split_part(email, '@', 1) AS key, split_part(email, '@', 2) AS host FROM t) SELECT host FROM p": ['key'],
-      "WITH p(key, host) AS (SELECT split_part(email, '@', 1), split_part(email, '@', 2) FROM t) SELECT host FROM p": ['key'],
-      "WITH p AS (SELECT id, upper(line) AS headers FROM t, unnest(string_split(email, '@')) u(line)) SELECT id FROM p": ['headers'],
+      [`WITH p AS (SELECT split_part(pair, '=', 1) AS key, split_part(pair, '=', 2) AS v FROM ${pairs}) SELECT v FROM p`]: ['key'],
+      [`WITH p(headers, v) AS (SELECT split(pair, '=')[1], split(pair, '=')[2] FROM ${pairs}) SELECT v FROM p`]: ['headers'],
       'SELECT key AS pseudonym FROM (SELECT md5(key) AS key FROM t)': ['key'],
       'SELECT * EXCLUDE (key) FROM (SELECT id, key FROM t)': ['key'],
       'SELECT id FROM (SELECT id, 0 AS timestamp FROM t)': ['timestamp'],

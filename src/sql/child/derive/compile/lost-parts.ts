@@ -3,10 +3,8 @@ import type { LostPart } from '../../../derive/calls.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { recordAlias } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
-import { argumentsOf, castTypeOf, leadingItemsOf, literalOf, namesIn, nodesOf } from '../tree.ts'
+import { aliasOf, argumentsOf, castTypeOf, leadingItemsOf, literalOf, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
-
-const HASHES = /^(hash|md5|sha\d)/i
 
 /** `query` is the tree as it was written. */
 export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: readonly SourceShape[]): LostPart[] {
@@ -24,6 +22,11 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
   const namesOf = (node: Node): string[] | undefined => node.column_name_alias ?? (node['aliases'] as string[] | undefined)
   const placed = new Set(nodesOf(nodes.map(node => (node.type === 'SET_OPERATION_NODE' ? node.children!.slice(1) : namesOf(node) && node))))
   const has = (name: string): boolean => columns.some(column => folded(column.name) === name)
+  // A helper column is one of several pieces into which its SELECT splits an element of an unnested list. Any other may be a mask.
+  const unnested = nodes.filter(node => /^unnest$/i.test((node.function ?? node).function_name ?? ''))
+  const isHelper = (value: Node | undefined): boolean =>
+    unnested.some(node => folded(namesOf(node)?.[0] ?? aliasOf(node)) === splitBy(value)) &&
+    lists.some(list => list.includes(value!) && list.some(item => item !== value && splitBy(item) === splitBy(value)))
   return ['key', 'headers', 'timestamp'].flatMap((part): LostPart | [] => {
     const isPart = (name = ''): boolean => [part, `${recordAlias}.${part}`].includes(folded(name))
     const passes = (item: Node): boolean => isPart(ownNameOf(item)) && isPart(item.alias ?? item.column_names?.at(-1))
@@ -45,16 +48,6 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
     const isRead = namesIn(others).flat().some(isPart) || renames.some(({ key }) => isPart(key.column))
     // A branch of a union may pad a column that the query reads.
     const isPadded = isRead && nodes.some(({ type }) => type === 'SET_OPERATION_NODE')
-    // A helper column is one of several things that a SELECT without hashes computes, and is no constant or change of the part itself.
-    const isHelper = (value: Node | undefined): boolean => {
-      const [select, inside] = [nodes.find(node => node.select_list?.includes(value!)), [...nodesOf(value)]]
-      const computesMore =
-        select?.from_table!.type === 'JOIN' ||
-        select?.select_list!.some(item => item !== value && item.class !== 'STAR' && !item.column_names)
-      const changesPart = sources.some(({ own }) => own.includes(part)) && namesIn(inside).flat().some(isPart)
-      const hashes = nodesOf(select?.select_list).some(node => HASHES.test(node.function_name ?? ''))
-      return computesMore === true && namesIn(inside).length > 0 && !changesPart && !hashes
-    }
     const given = renamed.map(
       node => leadingItemsOf((node['query_node'] as Node | undefined) ?? node.subquery?.node ?? {})[namesOf(node)!.findIndex(isPart)],
     )
@@ -74,6 +67,12 @@ function ownNameOf(node: Node): string | undefined {
   // The parser takes `->` for a lambda.
   const takesMember = /^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(node.function_name ?? node.type ?? '')
   return takesMember ? literalOf(last)?.text : node.column_names?.at(-1)
+}
+
+/** The name of the column from which an expression splits a piece. */
+function splitBy(node: Node = {}): string | undefined {
+  if (node.type === 'ARRAY_EXTRACT') return splitBy(node.children![0])
+  return /split|regexp_extract/i.test(node.function_name ?? '') ? argumentsOf(node)[0]?.column_names?.map(folded).at(-1) : undefined
 }
 
 function isNull(node: Node): boolean {

@@ -21,12 +21,12 @@ interface Held {
   readonly name?: Node | undefined
 }
 
-const TAKES_BYTES = /^(hash|md5\w*|sha\d+|(to_)?(hex|base64)|decode|octet_length|compare_\w+|(list|array)_(contains|has\w*|position))$/
+const TAKES_BYTES = /^(hash|md5\w*|sha\d+|(to_)?(hex|base64)|decode|octet_length|compare_\w+|join|(list|array)_(contains|has\w*|position))$/
 const IGNORES_PARTS = /^(operator_is(_not)?_null|len|(array_)?length|cardinality|map_(keys|contains))$/
 const CARRIES = /^(column_ref|operator_(coalesce|try)|case_expr|if|nullif|greatest|least|struct_(pack|insert|update|concat))$/
 const TAKES_ITEM = /^((list|array|struct)_(extract|element|first|last|any_value|min|max|reduce)|map_extract_value|un(nest|list))$/
 const MAKES_LIST = /^((list|array|map)(?!_(to_|string_agg|aggr))(_\w+)?|element_at|flatten|apply|filter|repeat|\|\|)$/
-const COMPARES = /^(compare_|list_|array_|nullif)/
+const COMPARES = /^(compare_|list_|array_|nullif|join)/
 /** Stands for JSON text that is no part, and is followed like one. A part that is compared with it gets JSON. */
 const jsonText: Held = { part: { name: '', type: 'string' }, path: [] }
 const isPart = ({ part }: Held): boolean => part !== jsonText.part
@@ -109,7 +109,7 @@ export class PartUses {
       row.push(...(item.class === 'STAR' && at < given.length ? underAnyName(held) : held))
       if (item.alias !== undefined && !scope.some(({ path }) => path[0] === folded(item.alias!))) scope.push(...held)
     }
-    for (const condition of operandsOf([query['where_clause'], joinsIn(query.from_table!)])) this.#valueOf(condition, scope)
+    for (const condition of [...operandsOf([query['where_clause']]), ...joinsIn(query.from_table!)]) this.#valueOf(condition, scope)
     return row
   }
 
@@ -161,7 +161,8 @@ export class PartUses {
     // In `child.hex()`, the first argument is in the name of the function.
     const named = namesIn([node]).flatMap(names => names.reduce((all, name) => this.#below(all, name, node), [...scope]))
     let held: Held[] = named.map(one => ({ ...one, name: one.name ?? node }))
-    const [kind, operands] = [folded(node.function_name ?? node.type!), operandsOf(node)]
+    const type = node['subquery_type'] === 'ANY' ? (node['comparison_type'] as string) : node.type!
+    const [kind, operands] = [folded(node.function_name ?? type), operandsOf(node)]
     if (node.subquery !== undefined) held = this.#below(underAnyName(this.#rowOf(node.subquery.node, new Map(), scope)))
     for (const operand of operands) {
       const parameters = [...parametersIn([operand])]
