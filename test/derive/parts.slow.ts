@@ -18,6 +18,7 @@ const ofBytes = {
   "md5(child || 'salt'::BLOB)": hash('md5', '\b\u0002salt'),
   'hex(coalesce(ping, child))': '',
   'hex(kids[1])': '0803',
+  'bit_length(child::BIT)': 16,
   "hex(named['k'])": '0804',
   'hex(map_entries(named)[1].value)': '0804',
   '[hex(k) FOR k IN kids]': ['0803'],

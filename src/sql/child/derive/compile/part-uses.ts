@@ -217,7 +217,7 @@ function operandsOf(node: object): Node[] {
 }
 
 function isCastToBytes(node: Node): boolean {
-  return /"(blob|bytea|(var)?binary)"/i.test(castOf(node))
+  return /"(blob|bytea|(var)?binary|bit(string)?)"/i.test(castOf(node))
 }
 
 function castOf(node: Node): string {
