@@ -70,7 +70,7 @@ function cellOfItsKind(cells: readonly string[], below: readonly Row[]): string 
   return cells.find((cell, at) => {
     const [kind, others] = [kindOf(cell), filledIn(below, at)]
     if (areFiguresNames && isValue(cell)) return false
-    if (isNumbered(cell, cells)) return others.includes(cell)
+    if (isNumbered(cell, cells)) return cells.some((_, column) => filledIn(below, column).includes(cell))
     return below.length === 0 ? isValue(cell) || !kind.startsWith('like') : others.some(other => kindOf(other) === kind)
   })
 }

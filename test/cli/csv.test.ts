@@ -185,6 +185,7 @@ test('a name that is a value of the kind of its column causes a warning', async 
     ['ann,true'],
     ['v3,v4', 'v5,v9'],
     ['v1,v2', 'v1,v3'],
+    ['user1,user2', 'user2,user3'],
   ]
   for (const lines of rows)
     assert.match((await read(lines.join('\n'))).join(), /line 1 is used as the header, but looks like data/, lines[0])
