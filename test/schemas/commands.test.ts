@@ -143,6 +143,8 @@ test('register takes what show --json has printed, and a file in Latin-1', async
     assert.equal(await register(`unfolded${id} -`, unfolded(await output(env, `schemas show --id ${id} --json`))), id)
   await register('digits -', '{"schemaType":"JSON","schema":{"maximum":9223372036854775807}}')
   assert.match(await output(env, 'schemas show digits'), /"maximum": ?9223372036854775807/)
+  const huge = '{"schemaType":"JSON","schema":{"maximum":1e400}}'
+  await fails(bayou(env, 'schemas register huge -', { input: huge }), 1, /^bayou: Invalid schema: .*1e400 is too large\n$/)
   await register('keyword - --type json', '{"schema":"mine","type":"string"}')
   assert.equal(JSON.parse(await output(env, 'schemas show keyword')).type, 'string')
 

@@ -2,6 +2,7 @@
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
 import { parseJson, printJson } from '../../../../storage/schemas/formats/json-text.ts'
 import type { JsonObject } from '../../../../storage/schemas/formats/json-text.ts'
+import { Refusal } from '../../../../storage/schemas/refusal.ts'
 
 /** The registry checks these members. The console cannot, because it has no zod. */
 interface SavedVersion {
@@ -19,7 +20,17 @@ export function savedVersionIn(text: string): SavedVersion | null {
   const members = Object.entries(jsonOrUndefined(text) ?? {}).filter(([name]) => !places.has(name))
   const saved = Object.fromEntries(members) as Partial<SavedVersion>
   if ((saved.schema ?? null) === null || !members.every(([name]) => contents.has(name))) return null
-  // A tool such as jq may have unfolded the text of the schema. Its numbers must keep their digits.
-  const schema = typeof saved.schema === 'string' ? saved.schema : printJson((parseJson(text, true) as JsonObject)['schema']!)
+  const schema = typeof saved.schema === 'string' ? saved.schema : unfoldedSchemaIn(text)
   return { ...saved, schema, references: Array.isArray(saved.references) ? saved.references.filter(Boolean) : [] }
+}
+
+/** A tool such as jq may have unfolded the text of the schema. Its numbers must keep their digits. */
+function unfoldedSchemaIn(text: string): string {
+  try {
+    return printJson((parseJson(text, true) as JsonObject)['schema']!)
+  } catch (error) {
+    // The registry has the same parser, so it refuses this text, and says why.
+    if (error instanceof Refusal) return text
+    throw error
+  }
 }
