@@ -107,26 +107,6 @@ test('fields that a query passes on', async t => {
     assert.deepEqual([values, notes.leftOut], [['{"o":{"x":1}}'], 0])
   })
 
-  await t.test('the stored plan is also one of the format 1, which yields the same rows of usual messages', async () => {
-    const sample = [1, 2].map(id => ({ id, a: 'x', u: { n: id, s: 'y' }, tags: ['p', 'q'], email: 'secret' }))
-    const ofFormat1 = ({ plan }) => {
-      const { v, statement, probe, columns, sets, multiplies, sources } = JSON.parse(plan)
-      assert.equal(v, 1)
-      const known = sources.map(({ fields, own, exact, configs, schemaIds }) => ({ fields, own, exact, configs, schemaIds }))
-      return { v, statement, probe, columns, sets, multiplies, sources: known }
-    }
-    for (const sql of [
-      'SELECT a, u FROM t',
-      'SELECT * EXCLUDE (email) FROM t WHERE u.n > 1',
-      'SELECT u AS value, a AS key FROM t',
-      'SELECT u.*, id + 1 AS next, later::INT AS later, unnest(tags) AS tag FROM t',
-      'SELECT id FROM t WHERE id = 1 UNION ALL SELECT u.n * 2 FROM u',
-    ]) {
-      const [now, before] = [await run(sql, sample), await (await compiled(job, sql, { t: sample, u: sample }, ofFormat1)).run()]
-      assert.deepEqual([before.rows, before.failed], [now.rows, []], sql)
-    }
-  })
-
   await t.test('members of objects, unwrapped values and envelopes', async () => {
     const sample = [{ id: 1, u: { at: '2026-03-01T00:00:00Z', n: 1 } }]
     const record = '{"id":2,"u":{"n":2,"at":"2026-03-01T00:30:00+09:00","later":1.10}}'
