@@ -98,7 +98,7 @@ test('derived topics in one broker', async t => {
     await api.call('POST /derived-topics/:topic/resume', { topic: 'strict' })
     assert.deepEqual(await derivedValues(broker, 'strict'), texts(2, 1, 2, -2, -3))
     await send(api, 'renamed', Array(1001).fill('no JSON'))
-    await stopped(api, 'strict', /1000 records in a row/)
+    await stopped(api, 'strict', /after 1000 consecutive failures/)
     assert.equal((await api.call('GET /derived-topics/:topic', { topic: 'strict' })).failed, 1000)
   })
 
