@@ -53,7 +53,7 @@ export async function ask<In, Out>(
   }
 }
 
-const needsAcl = 'An administrator can allow it with an ACL.'
+const needsAcl = 'An administrator can grant this permission with an ACL.'
 const stopMembers = 'Stop the members of the group first.'
 
 /** HTTP status and hint by Kafka error. Other errors have the status 503 if they are retriable, otherwise 400. */

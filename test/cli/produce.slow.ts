@@ -96,7 +96,7 @@ test('validation and --encode refuse NaN and the infinities, which strict consum
   await output(both, `produce ${topic} --encode`, { input: '{"x": 0.5, "name": "NaN"}' })
   for (const input of ['{"x": NaN}', '{"x": Infinity}', '{"other": [-Infinity]}']) {
     const records = [{ value: { base64: withId(id, Buffer.from(input)).toString('base64') } }]
-    await assert.rejects(api.call('POST /topics/:topic/records', { topic, records }), /the input is not valid JSON/)
+    await assert.rejects(api.call('POST /topics/:topic/records', { topic, records }), /it is not JSON/)
     await fails(bayou(both, `produce ${topic} --encode`, { input }), 1, /line 1 does not match .*not valid JSON/)
   }
 })
