@@ -24,8 +24,7 @@ import { columnsOf } from '../relations.ts'
 import { locate } from './locate.ts'
 import type { StepRecords } from './step-records.ts'
 import { typedDocumentsOf } from './typed-documents.ts'
-import type { TypedDocument } from './typed-documents.ts'
-import type { SourceOptions } from './encoding.ts'
+import type { SourceOptions, TypedDocument } from './typed-documents.ts'
 
 /** Why a record has no document, or the field that cannot be taken from it. */
 export type DocumentFailure = AsBytesReason | 'size' | { readonly field: string }

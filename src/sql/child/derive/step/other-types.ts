@@ -10,7 +10,6 @@ import type { Column } from '../../../fields/columns.ts'
 import { applicationsOf, haveSameOperations } from '../bound-plan.ts'
 import { relationWith } from '../readings.ts'
 import { leafPathOf, leafTypeOf } from '../relations.ts'
-import { widerType } from './wider-numbers.ts'
 import type { Query } from './wider-numbers.ts'
 
 export interface Change {
@@ -22,6 +21,9 @@ export interface Change {
 /** A column that lacks a value, and the column that has it instead. `isRounded` says that no wider number can hold it. */
 export type Misfit = readonly [column: Column, other: Column | null, isRounded?: boolean]
 
+const WIDEST = 'decimal(38,18)'
+/** The next wider type. A DOUBLE does not widen to a decimal, because that would also accept digits in quotes. */
+const next: Readonly<Record<string, LeafType>> = { integer: 'long', long: 'double', float: 'double' }
 /** An INTEGER may become a BIGINT, a DOUBLE, a text, and then what a schema declares. */
 const CHANGES_MAX = 4
 const KNOWN_MAX = 1000
@@ -55,9 +57,9 @@ export function withChanges({ shape }: Query, changes: readonly Change[]): Query
 function changeFor([column, other, isRounded = false]: Misfit): Change | null {
   const [type, otherType] = [leafTypeOf(column), other === null ? '' : leafTypeOf(other)]
   const isAlike = otherType !== '' && other!.steps.length === column.steps.length
-  const wider =
-    isRounded || (other !== null && !(isAlike && /^(long|integer|double|float|decimal)/.test(otherType))) ? undefined : widerType(type)
-  if (wider !== undefined) return { column, type: wider, isWider: true }
+  const mayWiden = !isRounded && (other === null || (isAlike && /^(long|integer|double|float|decimal)/.test(otherType)))
+  const wider = type.startsWith('decimal') && type !== WIDEST ? WIDEST : next[type]
+  if (mayWiden && wider !== undefined) return { column, type: wider, isWider: true }
   if (type !== 'string') return type === '' ? null : { column, type: 'string', isWider: false }
   // A text holds any JSON, but a schema or a hint keeps its own type.
   return isAlike ? { column, type: otherType as LeafType, isWider: false } : null

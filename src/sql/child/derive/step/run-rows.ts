@@ -24,21 +24,12 @@ export interface Run {
   readonly explained: number
 }
 
-export interface RunResult {
-  /** The output rows, in order. Their records are numbered as in the file. */
-  readonly rows: Rows
-  /** DuckDB's messages, which may quote the record, or an empty text. Null if the rows of the record are too large together. */
-  readonly errors: Map<number, string | null>
-  /** The rows of the file before this number are done. It is at least 1. */
-  readonly end: number
-}
-
 const PREPARED_MAX = 200
 
 /** LRU cache of prepared statements by their text, most recently used last. Parsing takes longer than most steps. */
 const prepared = new WeakMap<DuckDBConnection, Map<string, DuckDBPreparedStatement>>()
 
-export async function runRows(connection: DuckDBConnection, run: Run): Promise<RunResult> {
+export async function runRows(connection: DuckDBConnection, run: Run): Promise<Collected> {
   const { plan, count, skipped } = run
   const result = new Collected(count, plan.sets)
   const inRange = (from: number, to: number, left = skipped) => start(connection, run, plan.statement, from, to, left)
@@ -125,9 +116,12 @@ async function errorOf(begin: () => Promise<DuckDBResult>, take: (chunk: DuckDBD
   }
 }
 
-class Collected implements RunResult {
+class Collected {
+  /** The output rows, in order. Their records are numbered as in the file. */
   readonly rows: Rows
+  /** DuckDB's messages, which may quote the record, or an empty text. Null if the rows of the record are too large together. */
   readonly errors = new Map<number, string | null>()
+  /** The rows of the file before this number are done. It is at least 1. */
   end: number
 
   constructor(count: number, sets: Compiled['sets']) {

@@ -8,6 +8,7 @@ import { printLeaf } from '../../../../../storage/values/documents/leaf-json.ts'
 import { knownText } from '../../../../../storage/values/known-text.ts'
 import { skipEntries } from '../../../../../storage/values/layout/codec.ts'
 import { LeafCursor } from '../../../../../storage/values/layout/leaf-cursor.ts'
+import type { MissedField } from '../../../../../storage/values/missed-fields.ts'
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { listStep, mapStep, repetitionOf } from '../../../../../storage/values/repeats.ts'
 import { ValueEncoder } from '../../../../../storage/values/value-encoder.ts'
@@ -20,8 +21,9 @@ import type { Column } from '../../../fields/columns.ts'
 import { isNanos, nanosOf } from '../nanoseconds.ts'
 import { tableFields } from '../relations.ts'
 import type { StepRecords } from './step-records.ts'
-import { newMisses } from './encoding.ts'
-import type { SourceOptions } from './encoding.ts'
+
+/** How the values of a source are read. */
+export type SourceOptions = Omit<ValueOptions, 'table' | 'added'>
 
 /** `lost` has the dotted paths of the fields whose values are in no column. */
 export type TypedDocument = AsBytesReason | { readonly json: Uint8Array; readonly lost: readonly string[] | undefined }
@@ -138,4 +140,13 @@ class Assembler {
     if (first === undefined) this.#out.ascii('null')
     else first.print()
   }
+}
+
+/** Returns a function that returns what the encoder has missed since its last call. */
+export function newMisses(): (encoder: ValueEncoder) => MissedField[] {
+  const counts = new Map<string, number>()
+  return encoder =>
+    encoder.missed.filter(
+      ({ field, reason, values }) => counts.get(`${reason} ${field}`) !== values && counts.set(`${reason} ${field}`, values),
+    )
 }

@@ -3,7 +3,6 @@
  * fraction in a BIGINT field is run with a wider type for that field.
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
-import type { LeafType } from '../../../../../storage/values/leaf-column.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { SourceShape } from '../../../derive/plan.ts'
 import type { Column } from '../../../fields/columns.ts'
@@ -19,21 +18,13 @@ export interface Query {
   readonly over: (relation: string) => string
 }
 
-const WIDEST = 'decimal(38,18)'
 const [BIGINT_DIGITS, PLACES_MAX] = [19, 18]
 /** A marker, in place of a count of decimal places, for a number so large that a DOUBLE may have rounded it. */
 const HUGE = 1000
-/** The next wider type. A DOUBLE does not widen to a decimal, because that would also accept digits in quotes. */
-const next: Readonly<Record<string, LeafType>> = { integer: 'long', long: 'double', float: 'double' }
 const QUERIES_MAX = 200
 
 /** Caches the results of `roundingsIn`: by the SQL statement, then by the path of the column (`keyOf`). */
 const knownRoundings = new Map<string, Map<string, Roundings>>()
-
-/** Returns the next wider type, if there is one. */
-export function widerType(type: string): LeafType | undefined {
-  return type.startsWith('decimal') && type !== WIDEST ? WIDEST : next[type]
-}
 
 /**
  * Returns the rules for reading records that were typed with a DOUBLE where the query has an integer type. A whole number such as `5.0` is
