@@ -108,6 +108,33 @@ test('uses of recursive parts', async t => {
     assert.deepEqual([await valueOf('child'), await valueOf('child::VARCHAR')], [['\b\u0002'], [JSON.stringify(part(2))]])
   })
 
+  await t.test('a comparison of the bytes of a part with a text is noticed, and no other comparison', async () => {
+    const prefix = register(
+      'PROTOBUF',
+      'syntax = "proto3"; message N { N child = 1; string doc = 2; bytes raw = 3; repeated N kids = 4; repeated string docs = 5; }',
+    )
+    const samples = { t: [Buffer.concat([prefix, Buffer.from('0a00', 'hex')])] }
+    const isNoticed = async (rest: string) =>
+      (await compiled(job, `SELECT child ->> 'doc' AS d FROM t ${rest}`, samples)).plan.comparesPartWithText === true
+    for (const rest of [
+      'WHERE child = doc',
+      'WHERE lower(doc) <> child',
+      'WHERE child IN (doc, docs[1])',
+      'JOIN unnest(docs) u(x) ON child = x',
+    ])
+      assert.equal(await isNoticed(rest), true, rest)
+    for (const rest of [
+      'WHERE child::VARCHAR = doc',
+      'WHERE child = raw',
+      'WHERE child = encode(doc)',
+      'WHERE child = doc::BLOB',
+      "WHERE child = ''",
+      "WHERE child = kids[1] AND doc = 'a'",
+      'WHERE raw = doc',
+    ])
+      assert.equal(await isNoticed(rest), false, rest)
+  })
+
   await t.test('a selected part has the hint for JSON, also if the query takes its bytes', async () => {
     const { hints } = await resultOf('SELECT child, kids, child::BLOB AS raw, hex(kids[1]) AS h, id::JSON AS doc FROM t')
     assert.deepEqual(hints, { child: 'text', kids: 'map', 'kids.*': 'text', raw: 'base64', h: 'text', doc: null })

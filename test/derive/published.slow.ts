@@ -107,6 +107,14 @@ test('recursive parts in a broker', async t => {
     for (const item of ["expr.r ->> 'op'", 'to_json(expr.l)', 'md5(expr.r)']) assert.equal(await warns(item), false, item)
   })
 
+  await t.test('a query is warned if it compares the bytes of a part with a text field', async () => {
+    const warns = async (left: string) => {
+      const { warnings } = await api.call('POST /derived-topic-trials', { sql: `SELECT expr.r FROM trees WHERE ${left} = expr.op` })
+      return /compares the bytes of a recursive/.test(warnings.join())
+    }
+    assert.deepEqual([await warns('expr.l'), await warns('expr.l::VARCHAR')], [true, false])
+  })
+
   await t.test('a star keeps a part whose schema only older records have', async () => {
     const later = (await writerOf('clicks', ''))({ id: 2 })
     await create(api, 'events', [write({ id: 1, expr: treeOf(1) }), later], { 'bayou.value.format': 'auto' })

@@ -136,6 +136,10 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
     warnings.push(
       `The query uses a recursive part as both bytes and JSON, for example in one lambda, so all expressions get recursive parts as ${findings.partsAs === 'json' ? 'JSON' : 'bytes'}. To get both forms, name the field in each expression, and unnest lists.`,
     )
+  if (findings.comparesPartWithText)
+    warnings.push(
+      'The query compares the bytes of a recursive or empty part with a text, so the JSON of that part does not match. To compare its JSON, cast the part, as in child::VARCHAR = doc. To compare its bytes, write child = encode(doc).',
+    )
   warnings.push(...formWarnings(plan.unproved!, true))
   if (inMicroseconds.length > 0)
     warnings.push(

@@ -120,7 +120,7 @@ function uncast(node: PlanNode): PlanNode {
   return [node, operand].some(one => typeOf(one).id.startsWith('TIMESTAMP')) ? operand : node
 }
 
-/** Whether a statement casts bytes to text, which escapes quotes and all that is not ASCII. */
-export function castsBytes(applications: readonly Application[]): boolean {
-  return applications.some(applied => isCast(applied) && typeOf(applied.operands[0]!).id === 'BLOB' && applied.result!.id === 'VARCHAR')
+/** Whether a statement casts a value of one type to another, not counting constants. */
+export function casts(applications: readonly Application[] | null, from: string, to: string): boolean {
+  return (applications ?? []).some(one => isCast(one) && one.operands[0]!.return_type?.id === from && one.result!.id === to)
 }

@@ -9,7 +9,7 @@ import { elementName, hiddenPrefix, rowName, orderName, positionsName, separator
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
-import { applicationsOf, castsBytes, takesElementByName } from '../bound-plan.ts'
+import { applicationsOf, casts, takesElementByName } from '../bound-plan.ts'
 import { constructsIn } from './constructs.ts'
 import { Declarations } from './declarations.ts'
 import { filtersOf } from '../filters.ts'
@@ -132,10 +132,11 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
       `a column ${part} that does not reach its result, because readers would get the ${part} of the source`,
       lostPartCure(part),
     )
-  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts }
+  const comparesPartWithText = rewriter.parts.comparesBytes && casts(statement.applications, 'VARCHAR', 'BLOB')
+  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts, comparesPartWithText }
   const unproved = {
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
-    ...(castsBytes(statement.applications ?? []) && { castsBytes: true as const }),
+    ...(casts(statement.applications, 'BLOB', 'VARCHAR') && { castsBytes: true as const }),
   }
   return { ...statement.compiled, isChecked: true, unproved, sources, findings }
 }

@@ -40,6 +40,8 @@ export class PartUses {
   readonly selected = new Set<string>()
   /** The parts with bytes in their columns that the result needs as JSON, by `keyOf` their paths in the source. They must be copied. */
   readonly needingCopy: string[] = []
+  /** Whether a comparison takes the bytes of a part, and no operand is cast to bytes. */
+  comparesBytes = false
   readonly #forms = new Map<UsedField, Map<Node | undefined, Set<Form>>>()
 
   /** `only` gives all expressions the same form. */
@@ -174,6 +176,7 @@ export class PartUses {
     const texts = operands.map(literalOf).flatMap(one => (one?.kind === 'STRING' ? (one.text ?? '') : []))
     const [whole, isBinary] = [held.filter(one => isPart(one) && one.path.length === 0), operands.some(isCastToBytes)]
     const meetsJson = COMPARES.test(kind) && !held.every(isPart)
+    this.comparesBytes ||= COMPARES.test(kind) && held.length > 0 && !meetsJson && !isBinary
     if (meetsJson && kind === 'nullif') this.#take(held, 'json')
     if (CARRIES.test(kind) || node['subquery_type'] === 'SCALAR') return held
     if (TAKES_ITEM.test(kind)) return this.#below(held, texts[0])
