@@ -180,11 +180,11 @@ class Topic:
                     if seen(type, got := value_at(row, (*root, name))) != wanted[name]:
                         wrong.setdefault(name, f"{reader}, record {row['offset']}: {name} is {got!r}, not {wanted[name]!r}")
             for name, text in wrong.items():
-                # Only a record that has lost its last field may be in another column.
-                if not history.has_emptied(name):
+                # Only a record that has lost its last field, or a union that no longer fits its column, may be in another column.
+                if not history.has_emptied(name) and not history.has_narrowed(name):
                     self.differs(history, text)
                 elif self.select(".".join((*root, name)))[1]:
-                    counts["emptied with a warning"] += 1
+                    counts["in another column with a warning"] += 1
                 else:
                     self.differs(history, f"{text}, and SQL does not warn")
 

@@ -105,9 +105,9 @@ export class Scene {
   }
 
   /** Registers a version, and returns a function that encodes values with it. */
-  async schema(fields: readonly object[], subject = 'orders-value'): Promise<(value: object) => Buffer> {
+  async schema(fields: readonly object[], subject = 'orders-value', isForced = false): Promise<(value: object) => Buffer> {
     const text = JSON.stringify({ type: 'record', name: 'Order', fields })
-    const { schema } = await this.registry.register(subject, { type: 'AVRO', text, references: [] })
+    const { schema } = await this.registry.register(subject, { type: 'AVRO', text, references: [], isForced })
     return value => framed(schema.id, avroOf(text, value))
   }
 

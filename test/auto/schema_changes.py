@@ -155,6 +155,13 @@ class Changes:
         empty = [type["id"] for type in types_in(dict(members_of(self.versions[-1]))[name]) if type.get("fields") == []]
         return any(type["id"] in empty and type["fields"] for root in self.versions for type in types_in(root))
 
+    def has_narrowed(self, name):
+        """Whether a union in a top-level field has become one type that is no record, and has lost a branch of another type."""
+        plain = {one["id"] for type in types_in(dict(members_of(self.versions[-1]))[name]) for one in values_of(type) if one["kind"] != "record"}
+        in_structs = {one["id"] for type in types_in(self.versions[-1]) if is_struct(type) for one in values_of(type)}
+        unions = [values_of(type) for root in self.versions for type in types_in(root)]
+        return any(one["id"] in plain - in_structs and any(other is not one and not other.get("is_twin") for other in union) for union in unions for one in union)
+
     def fits_expressions(self, known):
         """A Protobuf bool that becomes a number is not cut to true. It may fail the record instead, which would hide the other histories."""
         kinds = lambda root: {field["number"]: field["type"].get("item", field["type"])["kind"] for one in types_in(root) for field in one.get("fields", [])}

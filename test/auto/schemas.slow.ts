@@ -96,9 +96,18 @@ test('old rows move to the plain column when a union becomes one type', () =>
     const first = await scene.schema([field('n', ['int', 'long']), field('event', [paid])])
     await scene.flush(first({ n: { int: 1 }, event: { amount: 10 } }), first({ n: { long: 2 }, event: { amount: 20 } }))
     await scene.flush((await scene.schema([field('n', 'long'), field('event', ['null', paid])]))({ n: 3, event: { amount: 30 } }))
-    assert.deepEqual(scene.types, { n: 'long', 'event.amount': 'long' })
+    assert.deepEqual(scene.types, { n: 'long', 'event.amount': 'long', 'event.Paid.amount': 'long' })
     assert.deepEqual(await scene.column('n'), [1n, 2n, 3n])
     assert.deepEqual(await scene.column('event.amount'), [10n, 20n, 30n])
+  }))
+
+test('a union that loses a type which the column cannot hold keeps its values in a struct', () =>
+  Scene.run({ values: auto }, async scene => {
+    const first = await scene.schema([field('b', ['int', 'string'])])
+    await scene.flush(first({ b: 's' }), first({ b: 1 }))
+    await scene.flush((await scene.schema([field('b', 'int')], 'orders-value', true))({ b: 5 }))
+    assert.deepEqual(Object.keys(scene.types).sort(), ['b', 'b_struct.int', 'b_struct.string'])
+    assert.deepEqual(await scene.column('b_struct.string'), ['s', null, null])
   }))
 
 for (const [type, value, old] of [

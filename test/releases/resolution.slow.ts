@@ -71,3 +71,69 @@ test('misplaced rows of 0.9.0 get their columns, and its derived topics go on', 
     sent.map(value => value.toString('base64')),
   )
 })
+
+test(
+  'the columns that 0.9.0 gave to changed unions stay, and derived topics on them keep their results',
+  onlyFor(release.commit),
+  async t => {
+    const options = { store: await freshStore(), args }
+    let broker = await startTestBroker({ ...options, program: programOf(release) })
+    t.after(async () => {
+      await broker.kill()
+      await removeStore(options.store)
+    })
+    const api = () => apiAt(broker.http)
+    const registry = async (method: string, path: string, body: object) =>
+      (await fetch(broker.http + path, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })).json()
+    const register = async (fields: object) =>
+      (await registry('POST', '/subjects/events-value/versions', { schema: JSON.stringify(record('Event', fields)) })).id
+    const first = async (sql: string) => {
+      await patiently('the end of the backfill', async () => {
+        const { warnings } = await api().call('POST /sql', { sql: 'SELECT * FROM events' })
+        return warnings.some(warning => warning.includes('backfill')) ? null : true
+      })
+      return (await api().call('POST /sql', { sql: `${sql} FROM events ORDER BY "offset"` })).rows[0]
+    }
+    const columns =
+      'SELECT b_struct.string, coalesce(n, n_struct.int)::INT, coalesce(payment.till, payment.Card.till)::INT, coalesce(tip.amount, tip.Tip.amount)::INT'
+    const [cash, refunded, tip] = [record('Cash', { coins: 'int' }), record('Refunded', { code: 'int' }), record('Tip', { amount: 'int' })]
+
+    await api().call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
+    await registry('PUT', '/config/events-value', { compatibility: 'NONE' })
+    const oldId = await register({
+      b: ['int', 'string'],
+      n: ['int', 'long'],
+      payment: [card, cash],
+      event: [paid],
+      one: ['int'],
+      tip: [tip],
+    })
+    const newId = await register({ b: 'int', n: 'long', payment: card, event: [paid, refunded], one: ['int', 'string'], tip: tip })
+    const old = framed(oldId, [2, 2, 115], [0, 2], [0, 4], [0, 20], [0, 6], [0, 8])
+    await send(api(), 'events', [old, framed(newId, [2, 2, 2], [0, 2], [0, 2], [2])])
+    assert.deepEqual(await first(columns), ['s', 1, 2, 4])
+    const queries = {
+      filtered: 'SELECT event.Paid.Paid.amount FROM events WHERE event.Paid.Paid.amount > 5',
+      both: 'SELECT event.Paid.amount + 0 AS a, event.Paid.Paid.amount + 0 AS b, payment.till + 0 AS c, payment.Card.till + 0 AS d FROM events',
+      alone: 'SELECT tip.Tip.amount + 0 AS n FROM events',
+      scalar: 'SELECT one.int_struct.int + 0 AS n FROM events',
+    }
+    for (const [name, sql] of Object.entries(queries)) await api().call('POST /derived-topics', { name, sql })
+    const valuesOf = async (name: string) => (await caughtUp(api(), name)) && consumed(broker, name)
+    const before = await Promise.all(Object.keys(queries).map(valuesOf))
+
+    await broker.stop()
+    broker = await startTestBroker(options)
+    await send(api(), 'events', [old])
+    await t.test('the table', async () => assert.deepEqual(await first(columns), ['s', 1, 2, 4]))
+    for (const [at, name] of Object.keys(queries).entries())
+      await t.test(name, async () => assert.deepEqual(await valuesOf(name), [...before[at], before[at][0]]))
+    await t.test('a new query on the whole union gets the right branch', async () => {
+      await api().call('POST /derived-topics', {
+        name: 'whole',
+        sql: 'SELECT event.Paid.amount + 0 AS n, one.int + 0 AS m, hash(event, one) > 0 AS h FROM events',
+      })
+      assert.equal((await valuesOf('whole'))[0], '{"n":10,"m":3,"h":true}')
+    })
+  },
+)

@@ -11,11 +11,13 @@ import { readersAmong, withDeclaredTypes } from '../../../storage/values/auto/re
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueOptions } from '../../../storage/values/value-encoder.ts'
+import { groupKind } from '../../../storage/values/value-fields.ts'
 import { formatsOf } from '../../topics/topic-log-config.ts'
 import type { Config } from '../../config/settings.ts'
 import { columnsOf } from '../child/derive/relations.ts'
+import { itemOf } from '../child/derive/typed-fields.ts'
 import { SCHEMA_COLUMNS_MAX } from './calls.ts'
-import type { SourcePlan } from './plan.ts'
+import type { SourcePlan, UsedField } from './plan.ts'
 
 /** If more schemas than this are cached, the cache is cleared before the next step. */
 const KEPT_MAX = 256
@@ -84,10 +86,10 @@ export class SourceSchemas {
   #readersOf(writer: Layout, id = Infinity): Layout[] {
     const { schemaIds, fields, copies = [], texts = [] } = this.#plan
     const named = [...columnsOf(fields).map(column => column.fields), ...[...copies, ...texts].map(one => one?.path ?? [])]
-    const paths = named.filter(path => path.length > 1)
+    const [paths, wholes] = [named.filter(path => path.length > 1), fields.flatMap(wholesIn)]
     const all = (this.#known ?? []).map((known): Layout => {
       const isOlder = id <= known.id || schemaIds.includes(id)
-      return { ...known.layout, queried: isOlder ? 'older' : 'newer', paths }
+      return { ...known.layout, queried: isOlder ? 'older' : 'newer', paths, wholes }
     })
     return readersAmong(all, writer)
   }
@@ -97,6 +99,12 @@ export class SourceSchemas {
 export function valuesConfigOf(configs: SourcePlan['configs'], config: Config): ValuesConfig {
   const { keyFormat: _, ...values } = formatsOf({ configs }, config).auto
   return values
+}
+
+/** The names of the structs in a field that expressions take whole. The items of a list or a map have its name. */
+function wholesIn({ name, type, isPartial }: UsedField): string[] {
+  if (typeof type === 'string') return []
+  return groupKind(type) === 'struct' ? [...(isPartial ? [] : [name]), ...type.flatMap(wholesIn)] : wholesIn({ ...itemOf(type), name })
 }
 
 function answered(found: SizedSchema): SizedSchema {

@@ -26,7 +26,12 @@ const pairsMax = 20_000
  * reader does not change the rows, such as a new field whose default is null. Even another order of its types makes tables backfill.
  */
 export function resolve(writer: Layout, reader: Layout | null): Layout {
-  return new Resolver(writer, reader ?? writer).layout()
+  return new Resolver(writer, reader ?? writer, true).layout()
+}
+
+/** As `resolve`, but no union is merged: each branch keeps its own column. */
+export function resolveUnmerged(writer: Layout, reader: Layout): Layout {
+  return new Resolver(writer, reader, false).layout()
 }
 
 type Named = RecordType | EnumType
@@ -35,15 +40,17 @@ class Resolver {
   readonly #writer: Layout
   readonly #reader: Layout
   readonly #isWriterNewer: boolean
+  readonly #merges: boolean
   readonly #types: Named[] = []
   readonly #filled: Record<number, readonly FilledField[]> = {}
   readonly #indexes = new Map<string, number>()
   /** Pending tasks that build the types which already have an index. Recursion instead could be as deep as the schema is long. */
   readonly #work: (() => void)[] = []
 
-  constructor(writer: Layout, reader: Layout) {
+  constructor(writer: Layout, reader: Layout, merges: boolean) {
     this.#writer = writer
     this.#reader = reader
+    this.#merges = merges
     this.#isWriterNewer = reader.queried === 'newer'
   }
 
@@ -156,7 +163,8 @@ class Resolver {
       const match = matches.get(branch)
       if (match === undefined) return [branch[0], this.#copy(branch[1], writer)]
       const type = this.#type(branch[1], match[1], toStruct || wasStruct ? match[0] : field)
-      return toStruct && !wasStruct ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
+      const isWrapped = toStruct && (!wasStruct || (from.length === 1 && !isRoot && this.#namesWrapped(field, branch[0], match)))
+      return isWrapped ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
     })
     if (kindOf(resolved(written, writer)) !== 'union') return branches[0]![1]
     const main = from.indexOf([...matches.keys()][0]!)
@@ -165,28 +173,50 @@ class Resolver {
       branches.map((branch, at) => (hasValue(branch) ? [branch[0], typeOf(branch, at)] : branch)),
       { main, unresolved },
     ]
-    if (toStruct) return new Set(matches.values()).size < matches.size ? mergedAs(wrapped, []) : ['union', branches]
+    if (toStruct) return this.#merges && new Set(matches.values()).size < matches.size ? mergedAs(wrapped, []) : ['union', branches]
+    if (!this.#merges || this.#namesBranches(field, values, to)) return ['union', branches]
     // A branch that is added at the end changes no bytes, and makes the union one of null and a type.
     if (from.length === 1 && to.length === 1 && !isRoot)
       return ['union', [...branches, values.length === 1 ? nullBranch : [to[0]![0], this.#copy(to[0]![1], reader)]]]
     const isRecord = main >= 0 && isGroup(resolved(from[main]![1], writer))
-    if (!wasStruct || main < 0 || (isRoot && !isRecord) || this.#namesBranches(field, values, to)) return ['union', branches]
+    if (!wasStruct || main < 0 || (isRoot && !isRecord)) return ['union', branches]
     // In a table, a branch that the reader lacks keeps its field in the struct. So does another type of event at the top level.
     const staysField = isRecord && (isRoot || reader.queried === undefined)
     const unresolved = staysField ? [] : [...from.keys()].filter(at => hasValue(from[at]!) && !matches.has(from[at]!))
+    // A table must have a column for each value, so the whole union stays a struct.
+    if (unresolved.length > 0 && reader.queried === undefined) return ['union', branches]
     return mergedAs((branch, at) => (matches.has(from[at]!) ? branch[1] : wrapped(branch)), unresolved)
   }
 
-  /**
-   * Whether a query reads a field only by the branches of the writer's union, which `read` no longer has. Release 0.9.0 had no other names
-   * for such values, so they stay where its queries expect them.
-   */
+  /** Whether a query names branches of the writer's union, which `read` no longer has. */
   #namesBranches(field: string | undefined, branches: readonly LayoutField[], read: readonly LayoutField[]): boolean {
-    if (field === undefined || this.#reader.queried !== 'older') return false
-    const named = (this.#reader.paths ?? []).flatMap(path => path.filter((_, at) => path[at - 1] === field))
-    const members = read.map(([, type]) => resolved(type, this.#reader)).flatMap(type => (isGroup(type) ? type[1] : []))
-    const has = (all: readonly LayoutField[], name: string): boolean => all.some(([own]) => own === name)
-    return named.length > 0 && named.every(name => has(branches, name) && !has(members, name))
+    const members = this.#membersOf(read)
+    return field !== undefined && this.#namesFormer([field], name => branches.some(([own]) => own === name) && !members.has(name))
+  }
+
+  /** Whether a query names the only branch of the writer's union twice, as in `event.Paid.Paid`, or `n.int_struct.int` for a scalar. */
+  #namesWrapped(field: string | undefined, own: string, match: LayoutField): boolean {
+    return field !== undefined && this.#namesFormer([field, own], name => name === match[0] && !this.#membersOf([match]).has(name))
+  }
+
+  /**
+   * Whether a query names a column below `parent` that only release 0.9.0 filled. That release had no other names for such values, so they
+   * stay where its queries expect them. A struct that a query takes whole has all its columns, so these count only if `parent` is the
+   * outermost such struct and has no others.
+   */
+  #namesFormer(parent: readonly string[], isFormer: (name: string) => boolean): boolean {
+    const { queried, paths = [], wholes = [] } = this.#reader
+    if (queried !== 'older') return false
+    const isBelow = (above: readonly string[]): boolean =>
+      above.slice(-parent.length).join() === parent.join() && !above.slice(0, -1).some(name => wholes.includes(name))
+    const named = paths.flatMap(path => path.filter((_, at) => path[at - 1] === parent.at(-1) && isBelow(path.slice(0, at))))
+    return named.some(isFormer) && (!wholes.includes(parent.at(-1)!) || named.every(isFormer))
+  }
+
+  /** The names of the fields that the reader's records among these branches have. */
+  #membersOf(branches: readonly LayoutField[]): Set<string> {
+    const types = branches.map(([, type]) => resolved(type, this.#reader))
+    return new Set(types.flatMap(type => (isGroup(type) ? type[1].map(([name]) => name) : [])))
   }
 
   // ---- Protobuf ---------------------------------------------------------------------------------------------------------------

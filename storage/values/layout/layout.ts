@@ -79,6 +79,8 @@ export interface Layout {
   readonly queried?: 'older' | 'newer'
   /** On the schema of a query: the paths of the nested fields that the query names. */
   readonly paths?: readonly (readonly string[])[]
+  /** On the schema of a query: the names of the fields whose whole structs it takes. */
+  readonly wholes?: readonly string[]
 }
 
 export interface NamedType {
