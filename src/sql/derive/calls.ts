@@ -1,4 +1,5 @@
 /** The calls that a broker makes to the child process of a job for a derived topic. Paths are relative to the scratch folder. */
+import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import type { FailureKind } from './origin.ts'
@@ -165,6 +166,18 @@ export interface Findings {
   readonly lostParts: readonly LostPart[]
   /** Whether the truncates of a database yield rows regardless of the query's conditions. */
   readonly passesTruncates: boolean
+}
+
+/** A compiled query with its sources. */
+export interface Definition {
+  readonly plan: Plan
+  readonly sources: readonly TopicRecord[]
+  /** The typed columns of each source. */
+  readonly fields: readonly (readonly ValueField[])[]
+  /** The sources whose records are states of keys, or the changes of a database. */
+  readonly deleting: readonly TopicRecord[]
+  readonly findings: Findings
+  readonly warnings: string[]
 }
 
 export interface StepResult {

@@ -2,7 +2,7 @@
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { Config } from '../../../config/settings.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
-import type { Definition } from './define.ts'
+import type { Definition } from '../../../sql/derive/calls.ts'
 import { writesEnvelopes } from './deletes.ts'
 
 const COLUMNS = 'bayou.value.columns.max'

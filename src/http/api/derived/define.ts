@@ -17,7 +17,7 @@ import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { SCHEMA_COLUMNS_MAX } from '../../../sql/derive/calls.ts'
-import type { Findings, QuerySource } from '../../../sql/derive/calls.ts'
+import type { Definition, QuerySource } from '../../../sql/derive/calls.ts'
 import { withDecodedFields } from '../../../sql/derive/decoded-fields.ts'
 import { formWarnings } from '../../../sql/derive/forms.ts'
 import { withNamedFields } from '../../../sql/derive/named-fields.ts'
@@ -38,17 +38,6 @@ import { areChanges, hasDroppedDeletes, hasLostChanges, hasStates } from './dele
 import { examplesOf } from './examples.ts'
 import { typesIn } from './query-types.ts'
 import { sourceTypesOf } from './source-types.ts'
-
-export interface Definition {
-  readonly plan: Plan
-  readonly sources: readonly TopicRecord[]
-  /** The typed columns of each source. */
-  readonly fields: readonly (readonly ValueField[])[]
-  /** The sources whose records are states of keys, or the changes of a database. */
-  readonly deleting: readonly TopicRecord[]
-  readonly findings: Findings
-  readonly warnings: string[]
-}
 
 interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly found: Omit<QuerySource, 'paths'>

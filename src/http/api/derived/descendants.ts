@@ -3,11 +3,11 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { JournalState } from '../../../../storage/journal/state.ts'
 import { columnName, groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
+import type { Definition } from '../../../sql/derive/calls.ts'
 import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan, SourceShape } from '../../../sql/derive/plan.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
-import type { Definition } from './define.ts'
 import { passesMessages, rowFieldsOf } from './row-fields.ts'
 
 export interface Impact {

@@ -3,13 +3,12 @@ import { hintFor, parseHints } from '../../../../storage/values/json-forms/hints
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { fieldName, groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
-import type { Leaf } from '../../../sql/derive/calls.ts'
+import type { Definition, Leaf } from '../../../sql/derive/calls.ts'
 import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan, SourceShape, UsedField } from '../../../sql/derive/plan.ts'
 import { folded } from '../../../sql/sql-text.ts'
 import { HINTS, holdsDecimal, pairOf, pairsIn, widerDecimal } from './altered-hints.ts'
 import type { HintPair } from './altered-hints.ts'
-import type { Definition } from './define.ts'
 import { passesMessages } from './row-fields.ts'
 
 /** The hint that the rows from each source need for a path: null if they need none, and undefined if they have no such field. */

@@ -1,4 +1,5 @@
 /** A derived topic and its table keep their rows as long as their sources do, unless the user chooses otherwise (ADR 148). */
+import type { Definition } from '../../../sql/derive/calls.ts'
 import type { DerivationSource } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
@@ -7,7 +8,6 @@ import type { RetentionRule } from '../../../../storage/retention-rule.ts'
 import type { Broker } from '../../../api/common/services.ts'
 import type { Config } from '../../../config/settings.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
-import type { Definition } from './define.ts'
 
 const TABLE_RETENTION = 'bayou.table.retention.ms'
 
