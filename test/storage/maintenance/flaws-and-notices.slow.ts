@@ -100,9 +100,11 @@ test('with json, a flaw stays when Bayou rewrites the file that another program 
     await topic.flush(`b=${plain}`, 'c={"n":18446744073709551615}')
     const [, file] = topic.files
     const add = await copyOf(topic, file, { numRecords: 2 })
-    // The footer loses its marks and the name of its writer.
+    // The footer loses its marks, its checksum and the name of its writer.
     const bytes = Buffer.from(await world.objects.get(`topics/orders/${add.path}`))
-    await world.objects.put(`topics/orders/${add.path}`, [Buffer.from(bytes.toString('latin1').replaceAll('bayou', 'other'), 'latin1')])
+    await world.objects.put(`topics/orders/${add.path}`, [
+      Buffer.from(bytes.toString('latin1').replaceAll('bayou', 'other').replace('BYFC', 'none'), 'latin1'),
+    ])
     await topic.foreign({ adds: [add], removes: [removalOf(file, true, 1)] }, 'UPDATE')
     await topic.deleteRecords(0, 2)
     await world.until(() => topic.rows() === 1)
