@@ -26,7 +26,9 @@ export function rememberUnfit(table: DeltaTable, file: TableFile, kind: Survivin
 
 /** Returns why this kind of rewrite failed for the file before; undefined if it did not. */
 export function failureOf(table: DeltaTable, file: TableFile, kind: SurvivingRows['kind']): string | undefined {
-  return damageOf(table, file) ?? failures.get(table)?.get(sourceIdOf(file))?.reasons.get(kind)
+  // A deletion is tried all the same: nothing would repeat one that was skipped, and the damage may be in the deleted rows.
+  const damage = kind === 'from' ? undefined : damageOf(table, file)
+  return damage ?? failures.get(table)?.get(sourceIdOf(file))?.reasons.get(kind)
 }
 
 /**

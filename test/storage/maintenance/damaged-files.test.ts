@@ -55,6 +55,21 @@ test('the status no longer names a damaged file that has left the table', () =>
     await world.until(() => noticesOf(topic.led.table).length === 0)
   }))
 
+test('deleted records leave a file that was damaged, as soon as it can be read', () =>
+  run(async world => {
+    const topic = await world.topic('orders', 1)
+    mock.method(topic.led.committedFiles, 'read', () => null)
+    await topic.flush('a', 'b', 'c')
+    const key = `${topic.led.table.location}/${topic.files[0].path}`
+    const intact = Uint8Array.from(await world.objects.get(key))
+    await world.objects.put(key, [intact.with(intact.length - 30, intact.at(-30) ^ 1)])
+    for (let n = 0; n < 13; n++) await topic.flush(`k${n}`)
+    await world.until(() => noticesOf(topic.led.table).length === 1)
+    await world.objects.put(key, [intact])
+    await topic.deleteRecords(0, 2)
+    await world.until(() => topic.rows() === 14)
+  }))
+
 test('a merge that fails for another reason calls no file damaged', () =>
   run(async world => {
     const { topic, restore } = await damagedTopic(world, 1)
