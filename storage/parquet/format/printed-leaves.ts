@@ -2,7 +2,7 @@
  * Finds the leaves of a row group that its templates need for printing. Most leaves of a large schema are *void*: they have no value in
  * any row. Such a leaf matters only if it alone says whether a struct or list is null, or how long a list is.
  */
-import { leafNamesOf } from '../../values/layout/layout-template.ts'
+import { LAYOUTS_LENGTH_MAX, leafNamesOf } from '../../values/layout/layout-template.ts'
 import { isMapKey, repetitionOf } from '../../values/repeats.ts'
 import { pathName } from '../../values/value-fields.ts'
 import { isJsonTemplate } from '../../values/value-formats.ts'
@@ -32,6 +32,8 @@ export function printedLeaves(footer: ParquetFooter, group: RowGroup, bytesOf: (
   const { leaves } = typedSchemaOf(footer)
   const candidates = leaves.filter(leaf => countsOnlyNulls(chunkOf(group, leaf)))
   const templates = candidates.length === 0 ? [] : (readTemplates(footer, group, bytesOf)?.templates ?? [])
+  // Parsing so many templates would push those that the job's rows need out of the cache.
+  if (templates.reduce((sum, { length }) => sum + length, 0) > LAYOUTS_LENGTH_MAX / 2) return leaves
   const layouts = new Set(templates.some(isJsonTemplate) ? [] : templates.map(leafNamesOf))
   if (layouts.size === 0 || layouts.has(null)) return leaves
   const byName = new Map(leaves.map(leaf => [pathName(leaf.path), leaf]))

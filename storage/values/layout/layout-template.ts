@@ -47,7 +47,7 @@ interface Compiled {
 
 /** By the text of the format and the column layout, which most files of a topic have in common. */
 const layouts = new Map<string, Parsed | null>()
-const LAYOUTS_LENGTH_MAX = 1024 * 1024
+export const LAYOUTS_LENGTH_MAX = 1024 * 1024
 let layoutsLength = 0
 /** The sections of a row group share its templates, and so the codecs. These hold on to leaves, and end with the row group. */
 const templates = new WeakMap<Uint8Array, Template | null>()
