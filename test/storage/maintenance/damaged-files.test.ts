@@ -5,6 +5,7 @@ import { outputsOf } from '../../../storage/delta/bulk-plan.ts'
 import { planOf } from '../../../storage/delta/merge-plan.ts'
 import { noticesOf } from '../../../storage/maintenance/notices.ts'
 import { rewrite } from '../../../storage/maintenance/rewriter/rewriter.ts'
+import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { World } from './world.ts'
 
 const run = story => World.run(story, { maintenance: { mergesFiles: true } })
@@ -69,6 +70,49 @@ test('deleted records leave a file that was damaged, as soon as it can be read',
     await topic.deleteRecords(0, 2)
     await world.until(() => topic.rows() === 14)
   }))
+
+/** Damages the values of the topic's first file. Returns the function that restores it. */
+async function damageValues(world, topic) {
+  mock.method(topic.led.committedFiles, 'read', () => null)
+  const key = `${topic.led.table.location}/${topic.files[0].path}`
+  const intact = Uint8Array.from(await world.objects.get(key))
+  const { end } = footerOf(intact).rowGroups[0].chunks.find(({ column }) => column === 'value')
+  await world.objects.put(key, [intact.with(end - 1, intact[end - 1] ^ 1)])
+  return () => world.objects.put(key, [intact])
+}
+
+test('a deletion that has met a damaged file is repeated once the file is restored', () =>
+  run(async world => {
+    const topic = await world.topic('orders', 1)
+    await topic.flush('a', 'b', 'c')
+    const restore = await damageValues(world, topic)
+    await topic.deleteRecords(0, 2)
+    await world.until(() => noticesOf(topic.led.table).length === 1)
+    await restore()
+    await world.until(() => topic.rows() === 1)
+  }))
+
+for (const partitions of [1, 2]) {
+  test(`${partitions} partitions: compaction returns to a damaged file once it is restored`, () =>
+    World.run(
+      async world => {
+        const topic = await world.topic('orders', partitions)
+        await topic.flush('secret', 'a', 'x')
+        await topic.flush('a', 'b', 'y')
+        const restore = await damageValues(world, topic)
+        await topic.flush('secret!', 'b')
+        await topic.flush('z')
+        const compaction = { minDirtyRatio: 0, deleteRetentionMs: 60_000, minLagMs: 0, maxLagMs: Number.MAX_SAFE_INTEGER }
+        await topic.configure({ compaction, segment: { bytes: 2 ** 30, ms: 1 } })
+        await world.until(() => noticesOf(topic.led.table).length > 0)
+        await world.env.clock.sleep(20_000)
+        await restore()
+        await world.env.clock.sleep(45 * 60_000)
+        assert.doesNotMatch(await topic.query(), /secret@0/)
+      },
+      { maintenance: { mergesFiles: true }, cleanerBackoffMs: 15_000 },
+    ))
+}
 
 test('a merge that fails for another reason calls no file damaged', () =>
   run(async world => {
