@@ -42,6 +42,6 @@ function scaleOf(json: JsonObject): number | null {
 function isOfBase(type: AvroType, base: InlineType): boolean {
   if (typeof base === 'string') return type.kind === base
   if (base[0] === 'fixed') return type.kind === 'fixed' && type.size === base[1]
-  if (base[0] !== 'record' || type.kind !== 'record') return false
-  return Array.from(type.fields.values(), field => `${field.name},${field.type.kind}`).join() === String(base[1])
+  if (type.kind !== 'record') return false
+  return JSON.stringify(Array.from(type.fields.values(), field => [field.name, field.type.kind])) === JSON.stringify(base[1])
 }
