@@ -233,7 +233,7 @@ test('a second pool halts the brokers, and the move to one pool keeps the record
   await send(brokers[0]!, 'orders', 'second')
   await minio.restart('old', 'new')
   for (const broker of brokers) {
-    await assertError(broker, 'store.guarantees', /several writers create the same key/)
+    await assertError(broker, 'store.guarantees', /several writers (to )?create the same key/)
     assert.match(await textOf(broker, '/health/ready'), /halted/)
     assert.match(await (await register(broker, 'int')).text(), /only reads are served/)
   }
