@@ -73,7 +73,8 @@ export class JournalFollower {
     const startedMs = (this.#triedMs = env.clock.monotonic())
     this.#isWanted = false
     try {
-      await journal.poll()
+      // Requests wait for the first poll after an idle time.
+      await (this.#isIdle ? journal.poll() : journal.pollPeriodically())
       this.#readMs = Math.max(this.#readMs, startedMs)
     } catch (err) {
       this.#isWanted = true

@@ -22,6 +22,7 @@ import type { JournalChange, JournalEntry } from './entries.ts'
 import { decodeChange, decodeEntry, journalFormat } from './entries.ts'
 import { JournalFloor } from './floor.ts'
 import type { Moment } from './floor.ts'
+import { ListedEnd, listingWaitMs } from './listed-end.ts'
 import { loadJournal } from './load.ts'
 import { writeSnapshot } from './snapshots.ts'
 import type { JournalState } from './state.ts'
@@ -97,6 +98,7 @@ export class Journal {
   readonly #options: JournalOptions
   readonly #log: PutIfAbsentLog<JournalEntry>
   readonly #floor: JournalFloor
+  readonly #end: ListedEnd
   readonly #closing = new AbortController()
   readonly #listeners = new Set<() => void>()
   readonly #polling = new SingleFlight()
@@ -110,6 +112,8 @@ export class Journal {
   #pump: Promise<void> | null = null
   #changesSinceSnapshot = 0
   #polledMs = -Infinity
+  /** Whether the last read of `pollPeriodically` has succeeded within `listingWaitMs`. */
+  #readsQuickly = false
 
   private constructor(store: ObjectStore, env: Env, options: JournalOptions, state: JournalState) {
     this.#store = store
@@ -117,6 +121,7 @@ export class Journal {
     this.#options = options
     this.#state = state
     this.#floor = new JournalFloor(store, env.clock, options.trustMs)
+    this.#end = new ListedEnd(store, env.clock)
     this.#log = new PutIfAbsentLog(store, env, {
       keyOf: journalKey,
       decode: decodeEntry,
@@ -211,6 +216,24 @@ export class Journal {
     await this.#polling.run(() => this.#poll())
     this.#polledMs = Math.max(this.#polledMs, beganMs)
     return this.#state.version - version
+  }
+
+  /**
+   * As `poll`, but on a store that locks keys, it reads the next entry only if that is listed. A listing can miss an entry while a host is
+   * cut off, so no response to a client may rest on this call.
+   */
+  async pollPeriodically(): Promise<void> {
+    const { clock } = this.#env
+    const beganMs = clock.monotonic()
+    const isAtEnd = this.#locksKeys && this.#readsQuickly && (await this.#end.isAt(this.#state.version))
+    if (isAtEnd && this.#floor.isRecent(this.#floor.currentAt)) {
+      this.#polledMs = Math.max(this.#polledMs, beganMs)
+      return
+    }
+    const readMs = clock.monotonic()
+    this.#readsQuickly = false
+    await this.poll()
+    this.#readsQuickly = clock.monotonic() - readMs < listingWaitMs
   }
 
   /** As `poll`, for a caller that gives data up unless a newer entry exists. A listing proves the end of the journal. */

@@ -44,6 +44,17 @@ test('refused tries spend no budget', async () => {
   assert.equal(stack.budget!.spentMs, stack.budget!.writeMs)
 })
 
+test('listings of metadata spend the budget, except on MinIO', async () => {
+  const { env, store, stack } = throttledStack(
+    (_, bucketEnv) => new BucketStore({ list: async () => [] }, '', { root: 's3://bucket/', endpoint: 'memory' }, bucketEnv),
+  )
+  for (const server of [null, 'minio']) {
+    store.inner.signs.server = server
+    await env.run(stack.store.list('meta/journal/'))
+    assert.equal(stack.budget!.spentMs, stack.budget!.writeMs)
+  }
+})
+
 test('requests of every cause show whether the store answers', async () => {
   const { env, bucket, stack } = throttledStack()
   bucket.refusals = 4

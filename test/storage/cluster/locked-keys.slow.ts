@@ -218,6 +218,19 @@ scenario('while reads take 30 s, three brokers with locked segments do not wait 
   )
 })
 
+scenario('brokers without requests do not read the next key of the journal, and still follow its entries', async s => {
+  const { journal } = s.leader.broker
+  // The peers have yet to read the entry that created the topic.
+  await s.cluster.pass(session.intervalMs)
+  let reads = 0
+  s.gateAll((operation, key) => void (reads += Number(operation !== 'list' && key === journalKey(journal.state.version + 1))))
+  await s.cluster.pass(60_000)
+  assert.equal(reads, 0)
+  await journal.append(() => [{ type: 'bundle-assigned', bundle: s.topic }])
+  await s.cluster.pass(session.intervalMs)
+  assert.equal(new Set(s.nodes.map(({ broker }) => broker.journal.state.version)).size, 1)
+})
+
 scenario('a host that is cut off lists its own drive: no poll succeeds, and its broker notices', async s => {
   const { journal } = s.leader.broker
   s.leader.gate = async operation => {

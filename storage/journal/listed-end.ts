@@ -1,0 +1,37 @@
+/**
+ * Finds the end of the journal without reading its next key (ADR 211). MinIO locks a key for each read, also a missing one, and a host that
+ * fails leaves that lock behind for up to two minutes, in which nothing can be appended. A listing takes no lock.
+ */
+import type { Clock } from '../env.ts'
+import { isListed } from '../objects/absence.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import { journalKey } from '../paths.ts'
+import { SingleFlight } from '../tasks/single-flight.ts'
+import { within } from '../tasks/timeout.ts'
+import type { LogVersion } from '../types.ts'
+import { firstJournalVersion } from './state.ts'
+
+/** A poll waits this long for its listing, and then reads. On a store whose reads take longer, it does not list at all. */
+export const listingWaitMs = 1000
+/** No entry has this key, so a lock on it blocks nothing. */
+const unusedKey = journalKey(firstJournalVersion - 1)
+
+export class ListedEnd {
+  readonly #store: ObjectStore
+  readonly #clock: Clock
+  readonly #listing = new SingleFlight<boolean>()
+
+  constructor(store: ObjectStore, clock: Clock) {
+    this.#store = store
+    this.#clock = clock
+  }
+
+  /** Whether the store lists no entry after `version`. Returns false if it fails or is slow, which the caller's read then reports. */
+  async isAt(version: LogVersion): Promise<boolean> {
+    if (this.#listing.running !== null) return false
+    const listing = this.#listing.run(async () => !(await isListed(this.#store, journalKey(version + 1))))
+    // A host that is cut off from the others still lists its own drive, but answers no read.
+    const answers = await within(this.#clock, listingWaitMs, Promise.all([listing, this.#store.get(unusedKey)]))
+    return answers?.[0] === true
+  }
+}
