@@ -105,7 +105,8 @@ async function readFile(
     (await provingAbsence(store).getRange(key, start, end)) ?? new Uint8Array(0)
   let range: FileRange
   try {
-    range = await parquet.offsetRange({ file: { size: bytes, read }, withSlices: partition === undefined })
+    // A file with a wrong checksum stays in the table, where it is reported and can be restored. Otherwise the sweep would delete it.
+    range = await parquet.offsetRange({ file: { size: bytes, read, skipsChecks: true }, withSlices: partition === undefined })
   } catch (error) {
     // Skip a damaged file, so that the others are still recovered.
     if (!isLasting(error)) throw error

@@ -22,7 +22,7 @@ import type { ErasureName, ErasureOrder, ErasureReceipt } from './documents.ts'
 import { withoutRecords } from './failures.ts'
 import { OMITTED_GAP } from './fingerprints.ts'
 import { deleteAll } from './history.ts'
-import type { ErasureCalls } from './shard-erasures.ts'
+import type { ErasureCalls, KeptOrphans } from './shard-erasures.ts'
 import type { Duties, Duty, Rest } from '../tasks/duties.ts'
 import type { Scope } from '../tasks/scope.ts'
 
@@ -158,7 +158,8 @@ class Drive {
     this.#followed = step === 'rows' ? null : await follow(erasure, this.#signal)
     if (step === 'lanes' && this.#followed === null) return false
     if (step === 'lanes' && erasure.lanes.some(incarnation => journal.state.incarnations.has(incarnation))) return false
-    if (topic === undefined) return await (step === 'lanes' ? this.#end(erasure, 0) : this.#advance(erasure, { step: 'lanes' }))
+    if (topic === undefined)
+      return await (step === 'lanes' ? this.#end(erasure, { foreignFiles: 0 }) : this.#advance(erasure, { step: 'lanes' }))
     if (step === 'history' && this.#ageOfStep(erasure) < REPLACEABLE_MS) return false
     const shards = shardsOf(topicId)
     const first = firstShardId(topicId)
@@ -177,7 +178,7 @@ class Drive {
     const erased = await shards.call(first, 'eraseHistory', { id, isOld, ...marks })
     if (erased === null) return false
     await forgetRows()
-    return await (step === 'history' ? this.#advance(erasure, { step: 'lanes', ...marks }) : this.#end(erasure, erased.foreignFiles))
+    return await (step === 'history' ? this.#advance(erasure, { step: 'lanes', ...marks }) : this.#end(erasure, erased))
   }
 
   /**
@@ -192,7 +193,7 @@ class Drive {
     return true
   }
 
-  async #end(erasure: RunningErasure, foreignFiles: number): Promise<true> {
+  async #end(erasure: RunningErasure, { foreignFiles, unreadableFiles = 0 }: KeptOrphans): Promise<true> {
     const { store, env, journal, removeUnfinished, copiesElsewhere, ended } = this.#parts
     await deleteAll(store, await quarantinedKeys(store, this.#shardIds.length > 0 ? this.#shardIds : [firstShardId(erasure.topicId)]))
     for await (const page of listPages(store, parcelPrefix))
@@ -209,6 +210,10 @@ class Drive {
     if (order.fingerprints === 'omitted') notReached.push(OMITTED_GAP)
     if (foreignFiles > 0)
       notReached.push(`Files in the folder of the table that other programs have written and not committed: ${foreignFiles}.`)
+    if (unreadableFiles > 0)
+      notReached.push(
+        `Uncommitted files in the folder of the table that are damaged or incomplete and could not be searched: ${unreadableFiles}.`,
+      )
     const receipt = {
       ...factsOf(order),
       endedMs,

@@ -35,6 +35,13 @@ import type { RemovalShard } from './rows.ts'
 /** The first versions of the topic's table and of its current-state table that lack the erased rows. */
 export type Marks = Required<Pick<ErasureProgress, 'tableVersion' | 'currentVersion'>>
 
+/** Numbers of files that no commit refers to, and that stay although they may have erased rows. */
+export interface KeptOrphans {
+  readonly foreignFiles: number
+  /** Those that cannot be read and are not among `foreignFiles`. A leader before release 0.10.0 does not count them. */
+  readonly unreadableFiles?: number
+}
+
 export interface ErasureCalls {
   /**
    * Flushes. Returns for each partition the high watermark at the time of the call, and the offset below which the table has all committed
@@ -55,7 +62,7 @@ export interface ErasureCalls {
    * which means that no other writer can overwrite them any more. `isOld`: they were committed so long ago (`OUTDATED_MS`, two minutes)
    * that they count as settled at once. A coordinator of release 0.4.0 does not send `isOld`.
    */
-  eraseHistory(args: { readonly id: Uuid; readonly isOld?: boolean } & Marks): { readonly foreignFiles: number } | null
+  eraseHistory(args: { readonly id: Uuid; readonly isOld?: boolean } & Marks): KeptOrphans | null
 }
 
 export interface ErasedShard extends RemovalShard {
@@ -148,7 +155,7 @@ export class ShardErasures {
     return searchRepeated(order, stateOf(table), currentMaintainer, { store, env, parquet, signal: scope.signal })
   }
 
-  async #eraseHistory(order: ErasureOrder, version: number, isOld: boolean): Promise<{ readonly foreignFiles: number } | null> {
+  async #eraseHistory(order: ErasureOrder, version: number, isOld: boolean): Promise<KeptOrphans | null> {
     const { store } = this.#deps
     const { table, maintenance, backfill } = this.#shard
     await noteEdits(table, this.#deps)
@@ -157,10 +164,15 @@ export class ShardErasures {
     await maintenance.upkeep.window.giveUp(this.#shard.scope.signal)
     const flushed: Positions = new Map(order.ends.map((end, partition) => [partition, end === 0 ? [] : [0, end]]))
     let foreignFiles = 0
+    let unreadableFiles = 0
     const isCopy = async (file: Orphan): Promise<boolean> => {
       const isOurs = isOwnDataFile(file.path)
       // A running flush has only later records, and our rewrites commit their files within a minute, or give up (`erasure-watch.ts`).
-      const has = await this.#hasRows(file, isOurs && file.isEarlier ? flushed : order.positions)
+      const positions = isOurs && file.isEarlier ? flushed : order.positions
+      const has = await this.#hasRows(file, positions)
+      // A damaged file can still show that it has such rows, but not that it has none.
+      if (has === null && (await this.#hasRows(file, positions, { skipsChecks: true })) === true) return true
+      if (has === null && !file.isEarlier) unreadableFiles++
       if (!isOurs && file.isEarlier && has !== true) foreignFiles++
       return has ?? (isOurs && file.isEarlier)
     }
@@ -174,11 +186,11 @@ export class ShardErasures {
     })
     const erased = { erasures: table.snapshot.txn(erasedAppId) ?? 0, beforeMs: await writtenMs(store, table.location, version) }
     for (const folder of Object.values(icebergFolders)) await deleteErasedPublications(store, `${table.location}/${folder}`, erased)
-    return { foreignFiles }
+    return { foreignFiles, unreadableFiles }
   }
 
   /** Whether a data file that the table does not refer to has rows at the positions. Returns null if the file cannot be read. */
-  async #hasRows({ key, path, bytes }: Orphan, positions: Positions): Promise<boolean | null> {
+  async #hasRows({ key, path, bytes }: Orphan, positions: Positions, { skipsChecks = false } = {}): Promise<boolean | null> {
     const { store, parquet } = this.#deps
     let isGone = false
     const read = async (start: number, end: number): Promise<Uint8Array> => {
@@ -189,7 +201,11 @@ export class ShardErasures {
     }
     const partition = /^partition=(\d+)\//.exec(path)?.[1]
     try {
-      const request = { file: { size: bytes, read }, wanted: { positions }, partition: partition === undefined ? null : Number(partition) }
+      const request = {
+        file: { size: bytes, read, skipsChecks },
+        wanted: { positions },
+        partition: partition === undefined ? null : Number(partition),
+      }
       return (await parquet.findRows(request)).matching > 0
     } catch (error) {
       if (isGone) return true

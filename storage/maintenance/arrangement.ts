@@ -4,6 +4,7 @@ import { weightOf } from '../delta/file-weight.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import type { TableFile } from '../delta/snapshot.ts'
 import { NotMergeableError } from '../parquet/errors.ts'
+import { damageOf } from './rewriter/damaged-files.ts'
 import type { RewriteStep, JobSteps } from './rewriter/step.ts'
 import { isFit } from './rewriter/unfit-files.ts'
 import type { RewrittenShard } from './rewriting.ts'
@@ -63,7 +64,8 @@ export async function* separate(shard: RewrittenShard, files: readonly TableFile
 export async function* splitByShard(shard: RewrittenShard): JobSteps<TableFile[]> {
   const { table } = shard
   const replaced: TableFile[] = []
-  const isSpanning = (file: TableFile): boolean => isMergeable(file) && partOf(shard, file) === 'some' && isFit(shard, file, 'all')
+  const isSpanning = (file: TableFile): boolean =>
+    isMergeable(file) && partOf(shard, file) === 'some' && isFit(shard, file, 'all') && damageOf(table, file) === undefined
   for (const file of table.snapshot.smallSharedFiles().filter(isSpanning)) {
     // Another shard may already have split this file.
     await table.catchUp(0)

@@ -21,6 +21,7 @@ import type { Offset } from '../types.ts'
 import { droppableTombstones } from './cleanable.ts'
 import type { CleaningPlan } from './cleanable.ts'
 import type { MaintainedLog } from './job.ts'
+import { namingDamage } from './rewriter/damaged-files.ts'
 import { pause } from './rewriter/step.ts'
 import type { JobSteps } from './rewriter/step.ts'
 import { isFit } from './rewriter/unfit-files.ts'
@@ -33,7 +34,7 @@ import type { Clearance } from './tombstones.ts'
 export type CompactedLog = Pick<MaintainedLog, 'partition' | 'logStartOffset' | 'flushedOffset' | 'forgetFlushed'>
 
 export interface PassDependencies extends RewritingDependencies {
-  readonly parquet: Pick<ParquetCodec, 'collectKeys' | 'countSuperseded'>
+  readonly parquet: Pick<ParquetCodec, 'collectKeys' | 'countSuperseded' | 'verify'>
   readonly options: { readonly keyBytesMax: number }
   readonly budget?: Pick<MaintenanceBudget, 'mergedBytes'>
   /** Called once for each partition of a file that cannot be rewritten. */
@@ -203,14 +204,15 @@ export class CleaningPass {
       if (at > 0) yield pause
       if (!this.#holds()) return false
       at += files.length
-      const inputs = await this.#inputs(files.filter(file => this.#present.has(file)))
-      const reached = await this.#deps.parquet.collectKeys({
-        files: inputs,
+      const present = files.filter(file => this.#present.has(file))
+      const collecting = this.#deps.parquet.collectKeys({
+        files: await this.#inputs(present),
         partitionColumn: this.#partitionColumn,
         keys: this.#keys.memory,
         fromOffset,
         endOffset,
       })
+      const reached = await namingDamage(this.#shard, present, this.#deps, collecting)
       if (reached === endOffset) continue
       // Offsets of files may interleave: the files that were not read may hold lower offsets than `reached`.
       this.#end = dirty.slice(at).reduce((least, file) => Math.min(least, file.first), reached)
@@ -250,7 +252,7 @@ export class CleaningPass {
     if (this.#end === fromOffset && !wantsTombstones) return { file, clean, superseded: false, tombstones: false }
     const [input] = await this.#inputs([file])
     const withTombstones = wantsTombstones && !known
-    const rows = await this.#deps.parquet.countSuperseded({
+    const counting = this.#deps.parquet.countSuperseded({
       file: input!,
       partitionColumn: this.#partitionColumn,
       keys: this.#keys.memory,
@@ -259,6 +261,7 @@ export class CleaningPass {
       cleared: clean ? this.#clearance.keys : undefined,
       withTombstones,
     })
+    const rows = await namingDamage(this.#shard, [file], this.#deps, counting)
     if (rows === null) return null
     return { file, clean, superseded: rows.superseded > 0, tombstones: known || (rows.tombstones ?? 0) > 0 }
   }

@@ -13,6 +13,7 @@ import type { DeltaTable } from '../delta/table.ts'
 import { KeyOffsets } from '../parquet/key-offsets.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { Offset } from '../types.ts'
+import { namingDamage } from './rewriter/damaged-files.ts'
 import { pause } from './rewriter/step.ts'
 import type { JobSteps } from './rewriter/step.ts'
 import { openFiles } from './rewriting.ts'
@@ -35,7 +36,7 @@ interface SearchedShard extends RewrittenShard {
 }
 
 interface SearchDependencies extends RewritingDependencies {
-  readonly parquet: Pick<ParquetCodec, 'searchTombstones'>
+  readonly parquet: Pick<ParquetCodec, 'searchTombstones' | 'verify'>
   readonly options: { readonly keyBytesMax: number }
 }
 
@@ -92,13 +93,14 @@ export async function* clearTombstones(shard: SearchedShard, due: readonly Table
     const inputs = (files: readonly TableFile[]) => openFiles(shard, files, deps)
     let [noted, marked] = [0, 0]
     for (const files of portionsOf(due)) {
-      noted += await parquet.searchTombstones({ files: await inputs(files), keys, step: 'collect' })
+      noted += await namingDamage(shard, files, deps, parquet.searchTombstones({ files: await inputs(files), keys, step: 'collect' }))
       yield pause
     }
     for (const files of portionsOf(suspects)) {
       if (marked === noted) break
       const about = files.map(({ partition, nullValues }) => ({ partition, hasTombstones: nullValues !== 0 }))
-      marked += await parquet.searchTombstones({ files: await inputs(files), keys, step: 'mark', about, logStarts })
+      const marking = parquet.searchTombstones({ files: await inputs(files), keys, step: 'mark', about, logStarts })
+      marked += await namingDamage(shard, files, deps, marking)
       yield pause
     }
     return marked === noted ? noClearance : { files: new Set(due), keys }

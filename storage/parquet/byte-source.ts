@@ -10,6 +10,8 @@ export interface RangeReader {
   readonly size: number
   /** Rows that count as deleted, if there are any (`deleted-rows.ts`). */
   readonly deletionVector?: Uint8Array | undefined
+  /** Skips checksums and the consistency check of the footer. Only to find out which offsets a damaged file has, never to copy its rows. */
+  readonly skipsChecks?: boolean | undefined
   /** `isScattered`: the next read will not go on at `end`, so fetching further bytes is of no use. */
   read(start: number, end: number, isScattered?: boolean): Promise<Uint8Array>
   /** Hands back bytes from `read` that are no longer used. A reader that owns their memory frees or reuses it. */
@@ -49,6 +51,7 @@ export async function readFooter(file: RangeReader, parse = parseFooter): Promis
   if (start < 4 || length > footerBytesMax) throw new ParquetFormatError(`no Parquet file: a footer of ${length} bytes in ${file.size}`)
   const from = Math.max(0, start - footerChecksumBytes)
   const bytes = from >= tailStart ? tail.subarray(0, end - tailStart) : await readExactly(file, from, end)
+  if (file.skipsChecks === true) return parse(bytes.subarray(bytes.length - length))
   const { footer, hasChecksum } = checkedFooter(bytes, length)
   const parsed = parse(footer)
   if (!hasChecksum) assertConsistent(parsed)

@@ -8,8 +8,10 @@ export class ParquetFormatError extends Error {
   }
 }
 
-/** A data file of Bayou has failed the check of `verify.ts`. */
-export class DamagedFileError extends ParquetFormatError {
+/** A data file of Bayou has failed the check of `verify.ts`. It may be restored, so this is not an error for which jobs give up a file (`isLasting`). */
+export class DamagedFileError extends Error {
+  override readonly name = 'DamagedFileError'
+
   constructor(key: string, cause: Error) {
     const remedy = 'Restore it from a copy, or remove it and its records from the table with "bayou doctor --verify --repair"'
     super(`the data file ${key} is damaged (${cause.message}). ${remedy}`, { cause })

@@ -413,7 +413,7 @@ export class RowGroupReader {
         whole.subarray(chunk.start - meta.start, chunk.end - meta.start)
     if (this.#bytes === null && !this.#isNarrow && meta.end - meta.start <= wholeRowGroupBytesMax) {
       const whole = await readExactly(this.#reader, meta.start, meta.end)
-      assertPageChecksums(this.#footer, meta.chunks, within(whole))
+      if (this.#reader.skipsChecks !== true) assertPageChecksums(this.#footer, meta.chunks, within(whole))
       this.#bytes = whole
     }
     if (this.#bytes !== null) return within(this.#bytes)
@@ -421,7 +421,7 @@ export class RowGroupReader {
     const chunks = new Map<number, Uint8Array>()
     for (const chunk of wanted) chunks.set(chunk.start, await readExactly(this.#reader, chunk.start, chunk.end))
     const bytesOf: BytesOf = chunk => chunks.get(chunk.start)!
-    assertPageChecksums(this.#footer, wanted, bytesOf)
+    if (this.#reader.skipsChecks !== true) assertPageChecksums(this.#footer, wanted, bytesOf)
     return bytesOf
   }
 }

@@ -13,6 +13,7 @@ import { StoreError } from '../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
 import { laneCheckpointKey, laneSegmentKey } from '../../storage/paths.ts'
 import { engineOptions, keysOf } from '../storage/engine/support.ts'
+import { withWrongChecksum } from '../storage/parquet/wrong-checksum.ts'
 import { objectsWith } from './search.ts'
 import { Site } from './site.ts'
 import { simulated } from './support.ts'
@@ -41,6 +42,32 @@ simulated('files that are kept for streaming readers are gone before the receipt
   await env.clock.sleep(1_800_000)
   assert.deepEqual([(await site.records('people')).split(' '), site.broker.warnings], [Array(8).fill('bob:other'), []])
 })
+
+for (const [what, records, damage, stays, gaps] of [
+  ['with a wrong checksum is deleted if it has an erased row', 'alice:a-secret', withWrongChecksum, false, 0],
+  ['with a wrong checksum stays if it seems to have none, and the receipt says so', 'bob:other', withWrongChecksum, true, 1],
+  ['that cannot be read stays, and the receipt says so', 'alice:a-secret', (file: Uint8Array) => file.subarray(0, -1), true, 1],
+  ['that is intact stays if it has no erased row', 'bob:other', (file: Uint8Array) => file, true, 0],
+] as const) {
+  for (const writer of ['Bayou', 'another program']) {
+    simulated(`a late uncommitted file of ${writer} ${what}`, async env => {
+      const site = await new Site(env).start()
+      await site.send('people', records)
+      await env.clock.sleep(10_000)
+      const [original] = await keysOf(site.store, 'topics/people/data/')
+      const body = damage(Uint8Array.from((await site.store.get(original!))!))
+      await site.send('people', 'alice:a-secret')
+      const erasure = await site.erase('people', 'alice')
+      while (site.broker.journal.state.erasures.get(erasure.id)?.step !== 'history') await env.clock.sleep(100)
+      await env.clock.sleep(5000)
+      const key = `topics/people/${writer === 'Bayou' ? `data/${'A'.repeat(22)}` : 'copy'}.parquet`
+      await site.store.put(key, [body])
+      const { notReached } = await site.receipt(erasure)
+      const unreadable = notReached.filter(text => /damaged or incomplete.*: 1\.$/.test(text))
+      assert.deepEqual([(await site.store.get(key)) !== null, unreadable.length], [stays, gaps])
+    })
+  }
+}
 
 test('a lane deletes its strays now and then, but no segment that it holds', async () => {
   const store = new MemoryStore()

@@ -33,6 +33,7 @@ import {
 import type { PendingSwap, Typing } from '../../delta/typing.ts'
 import { typingProgress } from '../../delta/typing-progress.ts'
 import { declaredFieldsOf, valueFieldsOf } from '../../delta/value-columns.ts'
+import { DamagedFileError } from '../../parquet/errors.ts'
 import { FileGoneError } from '../../partition/fetch-ahead.ts'
 import { Serial } from '../../tasks/serial.ts'
 import { STEP_ITEMS } from '../../tasks/time-slices.ts'
@@ -82,6 +83,8 @@ export class Backfill {
   #swap: Swap | null = null
   #catchUps = 0
   #done = { files: 0, bytes: 0 }
+  /** Of the damaged files that the current call of `advance` has met. */
+  #damages: DamagedFileError[] = []
 
   constructor(shard: MaintainedShard, deps: MaintenanceDependencies) {
     this.#shard = shard
@@ -107,7 +110,7 @@ export class Backfill {
     return this.bytesLeft <= READER_BYTES_MAX
   }
 
-  /** Does a limited part of the work. The table must be loaded. Throws StoreError and DeltaError. */
+  /** Does a limited part of the work. The table must be loaded. Throws StoreError, DeltaError and DamagedFileError. */
   advance(): Promise<AdvanceResult | null> {
     return this.#serial.run(() => this.#advance(Infinity))
   }
@@ -134,6 +137,7 @@ export class Backfill {
   async #advance(leftBytesMax: number): Promise<AdvanceResult | null> {
     this.state = 'later'
     this.#done = { files: 0, bytes: 0 }
+    this.#damages = []
     try {
       this.state = await this.#step(leftBytesMax)
     } catch (error) {
@@ -145,6 +149,10 @@ export class Backfill {
     }
     await this.#yieldIfLarge()
     this.#measure()
+    if (this.#done.files === 0 && this.#damages.length > 0) {
+      this.state = 'later'
+      throw this.#damages[0]!
+    }
     return this.#done.files === 0 ? null : this.#done
   }
 
@@ -425,13 +433,18 @@ export class Backfill {
       try {
         await work(file)
       } catch (error) {
+        if (error instanceof DamagedFileError) {
+          // The other files come first.
+          this.#damages.push(error)
+          continue
+        }
         if (!isLasting(error)) throw error
         hasUnfit = true
       }
       done.files++
       done.bytes += file.objectBytes
     }
-    return !hasUnfit
+    return !hasUnfit && this.#damages.length === 0
   }
 
   async #announce(typing: Typing, news: Partial<PendingSwap>): Promise<void> {

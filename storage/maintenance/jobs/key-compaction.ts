@@ -13,6 +13,7 @@ import { dataFileKey } from '../../delta/snapshot.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import type { DeltaTable } from '../../delta/table.ts'
 import type { RetentionRule } from '../../retention-rule.ts'
+import { DamagedFileError } from '../../parquet/errors.ts'
 import type { ParquetCodec } from '../../parquet/parquet-codec.ts'
 import type { TopicLogConfig } from '../../partition/types.ts'
 import { isOwnDataFile } from '../../paths.ts'
@@ -24,6 +25,7 @@ import type { CleaningPlan } from '../cleanable.ts'
 import { CleaningPass, passBytesOf, skippedUpTo } from '../cleaning-pass.ts'
 import type { CompactedLog, KeyCompactionResult, PassDependencies } from '../cleaning-pass.ts'
 import type { MaintainedShard, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
+import { damageOf } from '../rewriter/damaged-files.ts'
 import { pause } from '../rewriter/step.ts'
 import type { RewriterOptions, JobSteps } from '../rewriter/step.ts'
 import { failureOf } from '../rewriter/unfit-files.ts'
@@ -128,7 +130,11 @@ async function* round(shard: CompactedShard, deps: KeyCompactionDependencies): J
   const first = nextLogs.get(table) ?? 0
   nextLogs.delete(table)
   for (const log of [...logs.slice(first), ...logs.slice(0, first)]) {
-    if (planOf(shard, log, view, clock.now()) === null) continue
+    const files = planOf(shard, log, view, clock.now())?.files
+    if (files === undefined) continue
+    // A round reads a damaged file once, and not for each partition that shares it.
+    const hasMetDamage = failures.some(error => error instanceof DamagedFileError)
+    if (hasMetDamage && files.some(file => file.isShared && damageOf(table, file) !== undefined)) continue
     if (clock.monotonic() > endMs) {
       nextLogs.set(table, logs.indexOf(log))
       if (failures.length === 0) deps.interrupted?.()

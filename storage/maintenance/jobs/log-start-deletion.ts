@@ -13,6 +13,7 @@ import type { CommitOutcome, TxnStep } from '../../delta/change.ts'
 import { newestRecordMs } from '../../delta/snapshot.ts'
 import type { SnapshotView, TableFile } from '../../delta/snapshot.ts'
 import { historyFromMs } from '../../retention-rule.ts'
+import { DamagedFileError } from '../../parquet/errors.ts'
 import type { RetentionConfig } from '../../partition/types.ts'
 import type { Offset } from '../../types.ts'
 import { awaitedRows } from '../awaited-rows.ts'
@@ -25,7 +26,10 @@ import { locateRows } from './locate-rows.ts'
 
 export const deletionJob: MaintenanceJob = {
   name: 'deletion',
-  isDue: ({ isTrimDue }, occasion) => occasion !== 'minute' && isTrimDue,
+  isDue(table, occasion) {
+    if (occasion === 'minute') return table.isBehind(deletionJob)
+    return table.isTrimDue || (occasion === 'pass' && table.isMinutePass && table.isBehind(deletionJob))
+  },
   async *steps(table, deps) {
     // Set before the deletion, during which a log start may move again. Unflushed rows below a log start trigger another maintenance pass
     // when they are flushed.
@@ -36,7 +40,8 @@ export const deletionJob: MaintenanceJob = {
       return done
     } catch (error) {
       table.setBehind(deletionJob, true)
-      table.isTrimDue = true
+      // A damaged file is read again once a minute, and not after each commit.
+      if (!(error instanceof DamagedFileError)) table.isTrimDue = true
       throw error
     }
   },
@@ -110,7 +115,10 @@ async function* rowsToDelete(shard: MaintainedShard, deps: MaintenanceDependenci
   return filesBelowLogStarts(shard, merged, clock.now())
 }
 
-/** Commits the deletion, and adds the numbers of files to `done`. Returns the outcome of a failed commit, or null on success. */
+/**
+ * Commits the deletion, and adds the numbers of files to `done`. Returns the outcome of a failed commit, or null on success. Throws
+ * DamagedFileError only after the other files are done.
+ */
 async function* carryOut(
   shard: MaintainedShard,
   { whole, cut, logStarts }: Deletion,
@@ -118,7 +126,9 @@ async function* carryOut(
   { observer }: MaintenanceDependencies,
 ): JobSteps<CommitOutcome | null> {
   const message = 'rows below the log start cannot be taken out of a file; they stay in the table until all its rows are deleted'
+  const damages: DamagedFileError[] = []
   const unfit = ({ path }: TableFile, err: Error): void => {
+    if (err instanceof DamagedFileError) return void damages.push(err)
     observer.warn(shard.name, message, { path, err })
     shard.table.noteIncident(message, { path, err })
   }
@@ -132,6 +142,7 @@ async function* carryOut(
     done.rewritten += outcome.rewritten
     if (!outcome.isDone) return outcome.commit
   }
+  if (damages.length > 0) throw damages[0]!
   return null
 }
 

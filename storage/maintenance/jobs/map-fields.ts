@@ -16,6 +16,7 @@ import type { ColumnPath, ValueField } from '../../values/value-fields.ts'
 import { passLimits } from '../job.ts'
 import type { MaintainedTable, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
 import { tell } from '../notices.ts'
+import { namingDamage } from '../rewriter/damaged-files.ts'
 import { nothingDone, pause } from '../rewriter/step.ts'
 import type { StepOutcome, JobSteps } from '../rewriter/step.ts'
 import { rangesOf } from '../rewriting.ts'
@@ -100,7 +101,8 @@ async function* complete(
   deps: MaintenanceDependencies,
 ): JobSteps<StepOutcome> {
   try {
-    if (!(await deps.parquet.lacksLeaves({ file: rangesOf(shard.table, file, deps.store), mapLeaves }))) return yield pause
+    const lacksLeaves = deps.parquet.lacksLeaves({ file: rangesOf(shard.table, file, deps.store), mapLeaves })
+    if (!(await namingDamage(shard, [file], deps, lacksLeaves))) return yield pause
     const text = `some data files do not have a newly added map field yet, ${BREAKS}; wait until Bayou has rewritten them`
     tell(shard.table, 'maps', { severity: 'info', text }, () => isUnchecked(shard))
     return yield { rewrites: [{ files: [file], rows: { kind: 'completed', mapLeaves } }] }

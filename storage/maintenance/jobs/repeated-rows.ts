@@ -13,6 +13,7 @@ import { addOf } from '../../delta/lost-log.ts'
 import { rowsIn } from '../../delta/snapshot.ts'
 import type { RepeatingCommit, SnapshotView, TableFile } from '../../delta/snapshot.ts'
 import type { MaintenanceJob } from '../job.ts'
+import { damageOf } from '../rewriter/damaged-files.ts'
 import type { JobSteps } from '../rewriter/step.ts'
 import type { RewrittenShard } from '../rewriting.ts'
 import { locateRows } from './locate-rows.ts'
@@ -83,6 +84,8 @@ async function* mergeCopies(shard: RewrittenShard, commit: RepeatingCommit, loca
   const files = [...new Set([...added.flatMap(file => ownOverlapping(table.snapshot, file)), ...added])]
   if (files.reduce((sum, file) => sum + file.objectBytes, 0) > COPIES_BYTES_MAX) throw refusal('the files with these rows exceed 4 GiB')
   if (failures.has(added[0]!)) throw refusal(failures.get(added[0]!)!)
+  const [damage] = files.flatMap(file => damageOf(table, file) ?? [])
+  if (damage !== undefined) throw refusal(damage)
   const repeated = rowsIn(added) - rowsIn(commit.replaced.map(({ file }) => file))
   try {
     return (yield { rewrites: [{ files, rows: { kind: 'distinct', repeated } }], isRepair: true }).isDone

@@ -8,10 +8,12 @@
 import { levelsAppId } from '../../delta/app-ids.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import { valueFieldsOf } from '../../delta/value-columns.ts'
+import { DamagedFileError } from '../../parquet/errors.ts'
 import type { WrittenFile } from '../../parquet/topic-file-writer.ts'
 import { isOwnDataFile } from '../../paths.ts'
 import { passLimits } from '../job.ts'
 import type { MaintenanceDependencies, MaintenanceJob } from '../job.ts'
+import { damageOf } from '../rewriter/damaged-files.ts'
 import type { JobSteps } from '../rewriter/step.ts'
 import type { RewrittenShard } from '../rewriting.ts'
 import { isOfShard } from '../shard-files.ts'
@@ -49,9 +51,15 @@ async function* repairLevels(
   let bytes = 0
   let checkedMs = -1
   const message = 'a file of an earlier release cannot be checked; DuckDB and Polars may read NULL for some of its structs'
-  const unfit = ({ path }: TableFile, err: Error): void => deps.observer.warn(shard.name, message, { path, err })
+  const unfit = ({ path }: TableFile, err: Error): void => {
+    if (err instanceof DamagedFileError) throw err
+    deps.observer.warn(shard.name, message, { path, err })
+  }
   for (const file of uncheckedFiles(shard)) {
-    if ((bytes >= passLimits.bytes || done.checked >= passLimits.files) && file.modifiedMs > checkedMs) break
+    const isAtLimit = bytes >= passLimits.bytes || done.checked >= passLimits.files
+    // Progress is recorded before a file that is likely to fail, so that each attempt reads only that file.
+    const mayFail = done.checked > 0 && damageOf(shard.table, file) !== undefined
+    if ((isAtLimit || mayFail) && file.modifiedMs > checkedMs) break
     const outcome = yield { rewrites: [{ files: [file], rows: { kind: 'all' }, isNeeded: hasOtherLevels }], unfit }
     if (!outcome.isDone) return null
     done.files += outcome.files

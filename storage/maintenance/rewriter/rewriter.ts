@@ -8,6 +8,7 @@ import { mergedBytesMax, weightOf } from '../../delta/file-weight.ts'
 import { isLasting } from '../../delta/locate-files.ts'
 import { hasChangeDataFeed } from '../../delta/schema.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
+import { DamagedFileError } from '../../parquet/errors.ts'
 import { forADay, tell } from '../notices.ts'
 import { isApplied, isLive, removalOf, settleChangeFiles, settleFiles } from '../rewriting.ts'
 import type { RewrittenShard } from '../rewriting.ts'
@@ -155,7 +156,7 @@ async function unlessUnfit({ unfit }: RewriteStep, { files }: Rewrite, writing: 
   try {
     return await writing
   } catch (error) {
-    if (unfit === undefined || files.length > 1 || !isLasting(error)) throw error
+    if (unfit === undefined || files.length > 1 || !(isLasting(error) || error instanceof DamagedFileError)) throw error
     unfit(files[0]!, error as Error)
     return null
   }

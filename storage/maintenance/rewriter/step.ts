@@ -111,7 +111,7 @@ export interface RewriteStep {
   readonly metadata?: Partial<
     Pick<TableChange, 'operation' | 'operationParameters' | 'columns' | 'widens' | 'replacesAll' | 'dropped' | 'replacesTyped' | 'typing'>
   >
-  /** If present, a single file that cannot be rewritten is reported here and skipped. Otherwise the step fails. */
+  /** If present, a single file that cannot be rewritten or is damaged is reported here and skipped. Otherwise the step fails. */
   readonly unfit?: (file: TableFile, error: Error) => void
 }
 

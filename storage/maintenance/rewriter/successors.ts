@@ -7,7 +7,7 @@ import { dataFileKey } from '../../delta/snapshot.ts'
 import { assertLed } from '../../flush/table-position.ts'
 import { joinBody } from '../../objects/keys.ts'
 import type { ParquetInput } from '../../parquet/byte-source.ts'
-import { DamagedFileError, NotMergeableError } from '../../parquet/errors.ts'
+import { NotMergeableError } from '../../parquet/errors.ts'
 import type { ChangeType } from '../../parquet/format/row-group-writer.ts'
 import type { OffsetRanges } from '../../parquet/merge-shared.ts'
 import type { WrittenFile } from '../../parquet/topic-file-writer.ts'
@@ -40,8 +40,9 @@ interface Part {
 }
 
 /**
- * Returns null if the successors are not needed, or a file has left the table. Throws StoreError, FileGoneError, an error that `isLasting`
- * recognizes, or an Error if the successors have the wrong rows. Before it throws, it deletes what it wrote, if the store responds.
+ * Returns null if the successors are not needed, or a file has left the table. Throws StoreError, FileGoneError, DamagedFileError, an
+ * error that `isLasting` recognizes, or an Error if the successors have the wrong rows. Before it throws, it deletes what it wrote, if the
+ * store responds.
  */
 export async function writeSuccessors(
   shard: RewrittenShard,
@@ -90,8 +91,7 @@ export async function writeSuccessors(
   } catch (cause) {
     await discard(shard, [{ adds, changes }], deps)
     const error = await explained(shard, files, cause, deps)
-    if (files.length === 1 && isLasting(error) && !(error instanceof DamagedFileError))
-      rememberUnfit(table, files[0]!, rows.kind, (error as Error).message)
+    if (files.length === 1 && isLasting(error)) rememberUnfit(table, files[0]!, rows.kind, (error as Error).message)
     throw error
   }
 }

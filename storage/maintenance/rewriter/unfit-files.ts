@@ -10,7 +10,6 @@ import { isOwnDataFile } from '../../paths.ts'
 import type { Offset } from '../../types.ts'
 import { sourceIdOf } from '../rewriting.ts'
 import type { RewrittenShard } from '../rewriting.ts'
-import { damageOf } from './damaged-files.ts'
 import type { SurvivingRows } from './step.ts'
 
 /** Failure reasons by file id and kind of rewrite: a file that cannot be backfilled may still be merged. */
@@ -26,9 +25,7 @@ export function rememberUnfit(table: DeltaTable, file: TableFile, kind: Survivin
 
 /** Returns why this kind of rewrite failed for the file before; undefined if it did not. */
 export function failureOf(table: DeltaTable, file: TableFile, kind: SurvivingRows['kind']): string | undefined {
-  // A deletion is tried all the same: nothing would repeat one that was skipped, and the damage may be in the deleted rows.
-  const damage = kind === 'from' ? undefined : damageOf(table, file)
-  return damage ?? failures.get(table)?.get(sourceIdOf(file))?.reasons.get(kind)
+  return failures.get(table)?.get(sourceIdOf(file))?.reasons.get(kind)
 }
 
 /**

@@ -218,7 +218,12 @@ class Thread {
     const files = job.files.map(file =>
       file instanceof Uint8Array
         ? bytesFor(job, file, transfer)
-        : { size: file.size, deletionVector: file.deletionVector, reusesMemory: job.ownsBytes && file.spent !== undefined },
+        : {
+            size: file.size,
+            deletionVector: file.deletionVector,
+            skipsChecks: file.skipsChecks,
+            reusesMemory: job.ownsBytes && file.spent !== undefined,
+          },
     )
     const batches = job.prompt && bytesOf(job.batches) <= promptBytesMax ? this.#nextChunk(job, null, transfer) : null
     this.#send({ kind: 'job', job: job.id, name: job.name, options: job.options, files, batches }, transfer)

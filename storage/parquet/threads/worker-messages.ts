@@ -8,7 +8,12 @@ import type { JobName } from '../parquet-jobs.ts'
  */
 export type WireFile =
   | Uint8Array
-  | { readonly size: number; readonly deletionVector: Uint8Array | undefined; readonly reusesMemory: boolean }
+  | {
+      readonly size: number
+      readonly deletionVector: Uint8Array | undefined
+      readonly skipsChecks: boolean | undefined
+      readonly reusesMemory: boolean
+    }
 
 export type ToWorker =
   /** `batches`: all batches of a small encode job, so that the worker need not request them. */

@@ -5,10 +5,12 @@ import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { StorageEngine } from '../../../storage/engine/engine.ts'
 import { mergeOf } from '../../../storage/maintenance/arrangement.ts'
+import { noticesOf } from '../../../storage/maintenance/notices.ts'
 import { rewrite } from '../../../storage/maintenance/rewriter/rewriter.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { rangeReaderOf, readFooter } from '../../../storage/parquet/byte-source.ts'
+import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { typedSchemaOf } from '../../../storage/parquet/format/typed-schema.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { ThreadedSchemaJobs } from '../../../storage/schemas/schema-jobs.ts'
@@ -16,6 +18,7 @@ import { SchemaLayouts } from '../../../storage/schemas/schema-layouts.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { foreign, location } from '../../storage/delta/support.ts'
 import { TestBroker } from '../../storage/engine/support.ts'
+import { withWrongChecksum } from '../../storage/parquet/wrong-checksum.ts'
 import { append } from '../../storage/partition/support.ts'
 import { inlineRegistry, record } from '../support.ts'
 import { avroOf, framed, user, userSchema } from './support.ts'
@@ -107,6 +110,51 @@ for (const [layout, sharesFiles, partitions] of [
       await scene.start(sharesFiles)
       for (let i = 0; i < 17; i++) await flush(schemaOf('a'), { sizes: {} })
       assert.equal(checks.mock.callCount(), 0, 'no file is read again')
+      await scene.broker.engine.close(1000)
+    }
+    return env.run(run())
+  })
+}
+
+function withDamagedPage(file: Uint8Array): Uint8Array {
+  const { end } = footerOf(file).rowGroups[0]!.chunks.find(({ column }) => column === 'sizes')!
+  return file.with(end - 1, file[end - 1]! ^ 1)
+}
+
+for (const [part, damage] of [
+  ['footer', withWrongChecksum],
+  ['page', withDamagedPage],
+] as const) {
+  test(`a file with a damaged ${part} is named, and gets the new field of a map once it is restored`, () => {
+    const scene = new Scene()
+    const { env, store } = scene
+    const run = async (): Promise<void> => {
+      await scene.start()
+      const topic = await scene.broker.createTopic('orders', 1)
+      const flush = async (size: Record<string, number>): Promise<void> => {
+        const values = JSON.parse(record('Size', ...Object.keys(size).map(name => ({ name, type: 'long' }))))
+        const schema = record('Order', { name: 'sizes', type: { type: 'map', values } })
+        scene.send(topic, [framed(await scene.register(schema), avroOf(schema, { sizes: { s: size } }))])
+        await env.clock.sleep(5000)
+      }
+      await flush({ a: 1 })
+      const { table, committedFiles } = scene.broker.engine.shard(topic)!
+      mock.method(committedFiles, 'read', () => null)
+      const { path } = table.snapshot.files(0)[0]!
+      const key = `${location}/${path}`
+      const intact = Uint8Array.from((await store.get(key))!)
+      await store.put(key, [damage(intact)])
+      await flush({ a: 2, b: 3 })
+      await env.clock.sleep(300_000)
+      const warnings = noticesOf(table).filter(({ severity }) => severity === 'warning')
+      assert.deepEqual(
+        warnings.map(({ text }) => text.split(' (')[0]),
+        [`the data file ${key} is damaged`],
+      )
+
+      await store.put(key, [intact])
+      await env.clock.sleep(120_000)
+      assert.deepEqual([table.snapshot.hasFile(path), noticesOf(table)], [false, []])
       await scene.broker.engine.close(1000)
     }
     return env.run(run())

@@ -2,10 +2,15 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { outputsOf } from '../../../storage/delta/bulk-plan.ts'
+import { addOf } from '../../../storage/delta/lost-log.ts'
 import { planOf } from '../../../storage/delta/merge-plan.ts'
+import { remainingFiles } from '../../../storage/delta/remaining-files.ts'
 import { noticesOf } from '../../../storage/maintenance/notices.ts'
 import { rewrite } from '../../../storage/maintenance/rewriter/rewriter.ts'
+import { removalOf } from '../../../storage/maintenance/rewriting.ts'
+import { ParquetFormatError } from '../../../storage/parquet/errors.ts'
 import { footerOf } from '../../../storage/parquet/format/footer.ts'
+import { withWrongChecksum } from '../parquet/wrong-checksum.ts'
 import { World } from './world.ts'
 
 const run = story => World.run(story, { maintenance: { mergesFiles: true } })
@@ -92,27 +97,132 @@ test('a deletion that has met a damaged file is repeated once the file is restor
     await world.until(() => topic.rows() === 1)
   }))
 
-for (const partitions of [1, 2]) {
-  test(`${partitions} partitions: compaction returns to a damaged file once it is restored`, () =>
-    World.run(
-      async world => {
-        const topic = await world.topic('orders', partitions)
-        await topic.flush('secret', 'a', 'x')
-        await topic.flush('a', 'b', 'y')
-        const restore = await damageValues(world, topic)
-        await topic.flush('secret!', 'b')
-        await topic.flush('z')
-        const compaction = { minDirtyRatio: 0, deleteRetentionMs: 60_000, minLagMs: 0, maxLagMs: Number.MAX_SAFE_INTEGER }
-        await topic.configure({ compaction, segment: { bytes: 2 ** 30, ms: 1 } })
-        await world.until(() => noticesOf(topic.led.table).length > 0)
-        await world.env.clock.sleep(20_000)
-        await restore()
-        await world.env.clock.sleep(45 * 60_000)
-        assert.doesNotMatch(await topic.query(), /secret@0/)
-      },
-      { maintenance: { mergesFiles: true }, cleanerBackoffMs: 15_000 },
-    ))
+/** As `damageValues`, for the checksum of its footer. */
+async function damageFooter(world, topic) {
+  mock.method(topic.led.committedFiles, 'read', () => null)
+  const key = `${topic.led.table.location}/${topic.files[0].path}`
+  const intact = Uint8Array.from(await world.objects.get(key))
+  await world.objects.put(key, [withWrongChecksum(intact)])
+  return () => world.objects.put(key, [intact])
 }
+
+/** Returns the number of requests for a file during `task`. */
+async function readsOf(world, { path }, task) {
+  const reads = [mock.method(world.objects, 'get'), mock.method(world.objects, 'getRange')]
+  await task()
+  const keys = reads.flatMap(read => read.mock.calls.map(call => call.arguments[0]))
+  for (const read of reads) read.mock.restore()
+  return keys.filter(key => key.endsWith(path)).length
+}
+
+test('a damaged file holds up neither the deletion nor the merges of other files, and is not read after each flush', () =>
+  run(async world => {
+    const topic = await world.topic('orders', 1)
+    await topic.flush('a')
+    await topic.flush('b', 'c')
+    const [whole, file] = topic.files
+    await damageFooter(world, { led: topic.led, files: [file] })
+    await topic.deleteRecords(0, 2)
+    await world.until(() => !topic.snapshot.hasFile(whole.path))
+    const startMs = world.env.nowMs
+    const reads = await readsOf(world, file, async () => {
+      for (let n = 0; n < 100; n++) await topic.flush(`k${n}`)
+      await world.until(() => topic.files.length === 2)
+    })
+    // An attempt and its check make one request each.
+    assert.ok(reads > 0 && reads <= 2 * Math.ceil((world.env.nowMs - startMs) / 60_000), `${reads} reads`)
+  }))
+
+for (const [part, damage] of [
+  ['page', damageValues],
+  ['footer', damageFooter],
+]) {
+  for (const [partitions, isAddedAgain] of [
+    [1, false],
+    [1, true],
+    [8, false],
+    [8, true],
+  ]) {
+    const how = isAddedAgain ? 'added again by another program' : 'restored'
+    test(`${partitions} partitions: compaction fails on a file with a damaged ${part}, and ends once the file is ${how}`, () =>
+      World.run(
+        async world => {
+          const topic = await world.topic('orders', partitions)
+          await topic.flush('secret', 'a', 'x')
+          await topic.flush('a', 'b', 'y')
+          const [file] = topic.files
+          const restore = await damage(world, topic)
+          const failed = mock.method(topic.led.maintenance.deps.observer, 'failed', () => undefined)
+          await topic.flush('secret!', 'b')
+          await topic.flush('z')
+          const compaction = { minDirtyRatio: 0, deleteRetentionMs: 60_000, minLagMs: 0, maxLagMs: Number.MAX_SAFE_INTEGER }
+          await topic.configure({ compaction, segment: { bytes: 2 ** 30, ms: 1 } })
+          await world.until(() => noticesOf(topic.led.table).length > 0)
+          // Four rounds, each with an attempt and its check.
+          const reads = await readsOf(world, file, () => world.env.clock.sleep(60_000))
+          assert.ok(reads <= 12, `${reads} reads`)
+          if (isAddedAgain) {
+            const add = { ...addOf(file, topic.snapshot.fileSlices(file)), dataChange: false }
+            await topic.foreign({ adds: [add], removes: [removalOf(file, false, 1)] }, 'RESTORE')
+            await world.env.clock.sleep(60_000)
+          }
+          await restore()
+          await world.env.clock.sleep(45 * 60_000)
+          assert.doesNotMatch(await topic.query(), /secret@0/)
+          assert.deepEqual(noticesOf(topic.led.table), [])
+          assert.deepEqual([world.broker.warnings, failed.mock.callCount() > 0], [[], true])
+          for (const call of failed.mock.calls) assert.ok(call.arguments[2].message.includes(`${file.path} is damaged`), call.arguments[2])
+        },
+        { maintenance: { mergesFiles: true }, cleanerBackoffMs: 15_000 },
+      ))
+  }
+}
+
+for (const [what, before] of [
+  ['adds columns', {}],
+  ['replaces columns', { values: { format: 'auto', columnsMax: 100 } }],
+]) {
+  test(`a backfill that ${what} fails on a damaged file without a loop, and ends once the file is restored`, () =>
+    World.run(async world => {
+      const topic = await world.topic('orders')
+      await topic.configure(before)
+      for (const n of [1, 2, 3]) await topic.flush(`a={"n":${n}}`)
+      const [file] = topic.files
+      const restore = await damageFooter(world, topic)
+      await topic.configure({ values: { format: 'auto', columnsMax: 200 } })
+      await world.until(() => noticesOf(topic.led.table).some(({ text }) => text.includes(`${file.path} is damaged`)))
+      const reads = await readsOf(world, file, () => world.env.clock.sleep(300_000))
+      assert.ok(reads > 0 && reads <= 20, `${reads} reads`)
+      if (before.values === undefined) assert.equal(topic.led.backfill.bytesLeft, file.objectBytes, 'the other files are done')
+      await restore()
+      await world.until(() => topic.led.backfill.state === 'done' && !topic.snapshot.hasFile(file.path))
+      assert.ok(noticesOf(topic.led.table).every(({ severity }) => severity === 'info'))
+    }))
+}
+
+test('a restored file is not blamed for the next failure', () =>
+  run(async world => {
+    const { topic, file, restore } = await damagedTopic(world, 1)
+    await world.until(() => noticesOf(topic.led.table).length === 1)
+    await restore()
+    mock.method(world.parquet, 'mergeByOffset', () => Promise.reject(new ParquetFormatError('another fault')))
+    const step = { rewrites: [{ files: [file], rows: { kind: 'all' } }] }
+    await assert.rejects(rewrite(topic.led, step, topic.led.maintenance.deps), { message: 'another fault' })
+    assert.deepEqual(noticesOf(topic.led.table), [])
+  }))
+
+test('a table without a log keeps a file whose checksum is wrong, so that it can be restored', () =>
+  run(async world => {
+    const topic = await world.topic('orders', 1)
+    await topic.flush('a')
+    await damageFooter(world, topic)
+    const options = { parquet: world.parquet, topicId: topic.id, flushedOffset: () => 1, isReserved: () => false }
+    const { adds } = await remainingFiles(world.objects, topic.led.table.location, options)
+    assert.deepEqual(
+      adds.map(({ path }) => path),
+      [topic.files[0].path],
+    )
+  }))
 
 test('a merge that fails for another reason calls no file damaged', () =>
   run(async world => {

@@ -1,6 +1,8 @@
 /** Files of earlier releases in which a nested field that a row lacks says that its whole struct is null. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import { noticesOf } from '../../../storage/maintenance/notices.ts'
+import { uncheckedFiles } from '../../../storage/maintenance/old-formats/misleveled-files.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
@@ -9,11 +11,21 @@ import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { location } from '../delta/support.ts'
 import { TestBroker } from '../engine/support.ts'
+import { withWrongChecksum } from '../parquet/wrong-checksum.ts'
 import { append, batchOf, offsetsOf, read } from '../partition/support.ts'
 import { levelsIn } from '../values/support.ts'
 
 const wrong = ['{"a":{"x":1}}', '{"a":null}', '{"a":{"x":2,"y":3}}']
 const right = ['{"a":{"x":4,"y":5}}']
+
+/** Makes the commits up to `version` look like those of an earlier release. */
+async function markAsUnchecked(store: MemoryStore, version: number): Promise<void> {
+  for (let at = 0; at <= version; at++) {
+    const key = deltaCommitKey(location, at)
+    const text = Buffer.from((await store.get(key))!).toString()
+    await store.put(key, [Buffer.from(text.replace(/,?"bayou\.levels":"1"/g, ''))])
+  }
+}
 
 for (const [layout, sharesFiles, partitions] of [
   ['files that partitions share', true, 2],
@@ -49,11 +61,7 @@ for (const [layout, sharesFiles, partitions] of [
       const before = paths()
       const { version } = snapshot()
       await broker.engine.close(1000)
-      for (let at = 0; at <= version; at++) {
-        const key = deltaCommitKey(location, at)
-        const text = Buffer.from((await store.get(key))!).toString()
-        await store.put(key, [Buffer.from(text.replace(/,?"bayou\.levels":"1"/g, ''))])
-      }
+      await markAsUnchecked(store, version)
       const levelsOfFirst = async () => levelsIn((await store.get(`${location}/${before[0]}`))!)['a.y']!.slice(0, 3)
       assert.deepEqual(await levelsOfFirst(), [0, 0, 2])
 
@@ -75,3 +83,36 @@ for (const [layout, sharesFiles, partitions] of [
     return env.run(run())
   })
 }
+
+test('a damaged file is checked once it is restored, and the files before it are not read again', () => {
+  const env = new SimEnv(1)
+  const store = new MemoryStore({ clock: env.clock })
+  const start = () => TestBroker.start(env, store, { options: { cacheBytes: 0 }, isJson: true })
+  const run = async (): Promise<void> => {
+    let broker = await start()
+    const topic = await broker.createTopic('orders', 1)
+    const shard = () => broker.engine.shard(topic)!
+    const flush = async (): Promise<void> => {
+      append(broker.log(topic), batchOf(right))
+      await env.clock.sleep(5000)
+    }
+    await flush()
+    await flush()
+    const { snapshot } = shard().table
+    const { path } = snapshot.files(0)[1]!
+    await broker.engine.close(1000)
+    await markAsUnchecked(store, snapshot.version)
+    const intact = Uint8Array.from((await store.get(`${location}/${path}`))!)
+    await store.put(`${location}/${path}`, [withWrongChecksum(intact)])
+
+    broker = await start()
+    await flush()
+    await env.clock.sleep(15 * 60_000)
+    assert.deepEqual([uncheckedFiles(shard()).map(file => file.path), noticesOf(shard().table).length], [[path], 1])
+    await store.put(`${location}/${path}`, [intact])
+    await env.clock.sleep(15 * 60_000)
+    assert.deepEqual([uncheckedFiles(shard()), noticesOf(shard().table)], [[], []])
+    await broker.engine.close(1000)
+  }
+  return env.run(run())
+})
