@@ -5,6 +5,7 @@ import { outputsOf } from '../../../storage/delta/bulk-plan.ts'
 import { addOf } from '../../../storage/delta/lost-log.ts'
 import { planOf } from '../../../storage/delta/merge-plan.ts'
 import { remainingFiles } from '../../../storage/delta/remaining-files.ts'
+import { splitByShard } from '../../../storage/maintenance/arrangement.ts'
 import { noticesOf } from '../../../storage/maintenance/notices.ts'
 import { rewrite } from '../../../storage/maintenance/rewriter/rewriter.ts'
 import { removalOf } from '../../../storage/maintenance/rewriting.ts'
@@ -136,7 +137,7 @@ test('a damaged file holds up neither the deletion nor the merges of other files
 for (const [part, damage] of [
   ['page', damageValues],
   ['footer', damageFooter],
-]) {
+] as const) {
   for (const [partitions, isAddedAgain] of [
     [1, false],
     [1, true],
@@ -181,7 +182,7 @@ for (const [part, damage] of [
 for (const [what, before] of [
   ['adds columns', {}],
   ['replaces columns', { values: { format: 'auto', columnsMax: 100 } }],
-]) {
+] as const) {
   test(`a backfill that ${what} fails on a damaged file without a loop, and ends once the file is restored`, () =>
     World.run(async world => {
       const topic = await world.topic('orders')
@@ -193,12 +194,24 @@ for (const [what, before] of [
       await world.until(() => noticesOf(topic.led.table).some(({ text }) => text.includes(`${file.path} is damaged`)))
       const reads = await readsOf(world, file, () => world.env.clock.sleep(300_000))
       assert.ok(reads > 0 && reads <= 20, `${reads} reads`)
-      if (before.values === undefined) assert.equal(topic.led.backfill.bytesLeft, file.objectBytes, 'the other files are done')
+      if (what === 'adds columns') assert.equal(topic.led.backfill.bytesLeft, file.objectBytes, 'the other files are done')
       await restore()
       await world.until(() => topic.led.backfill.state === 'done' && !topic.snapshot.hasFile(file.path))
       assert.ok(noticesOf(topic.led.table).every(({ severity }) => severity === 'info'))
     }))
 }
+
+test('merges do not split a damaged file by shard', () =>
+  run(async world => {
+    const { topic, file } = await damagedTopic(world, 3)
+    await world.until(() => noticesOf(topic.led.table).length === 1)
+    const { table, topicId } = topic.led
+    const planned = []
+    const steps = splitByShard({ table, topicId, partitions: { first: 0, end: 2 }, shardEnd: 2, shardWidth: 2, isSplit: true })
+    for (let next = await steps.next(); !next.done; next = await steps.next({ isDone: true }))
+      planned.push(next.value.rewrites[0].files[0].path)
+    assert.deepEqual([planned.length, planned.includes(file.path)], [topic.files.length - 1, false])
+  }))
 
 test('a restored file is not blamed for the next failure', () =>
   run(async world => {

@@ -19,9 +19,11 @@ import {
 import { binary } from '../../../storage/parquet/format/footer-structs.ts'
 import { patched } from '../../../storage/parquet/format/thrift-compact.ts'
 import { writeTable } from '../../../storage/parquet/parquet-library.ts'
+import { ParquetWorkers } from '../../../storage/parquet/threads/parquet-workers.ts'
 import { seededRandom } from '../../support/env.ts'
 import { firstSeed } from '../../support/seeds.ts'
 import { flipped, merged, outcomeOf, parquet, partsOf, range, replayed, sampleFile } from './flipped-bits.ts'
+import { withWrongChecksum } from './wrong-checksum.ts'
 
 const FLIPS = Number(process.env['FLIPS'] ?? 180)
 const verify = file => parquet.verify({ file, isOwn: true, hasRecords: true })
@@ -55,6 +57,19 @@ for (const [kind, make] of Object.entries(kinds)) {
     t.diagnostic(JSON.stringify(counts))
   })
 }
+
+test('a thread searches a file with a wrong checksum only if the reader skips the checks', async t => {
+  const workers = new ParquetWorkers({ threads: 1, jobsPerThread: 1 })
+  t.after(() => workers.close())
+  const { file } = await sampleFile({ compression: 'none' })
+  const { end } = footerOf(file).rowGroups[0].chunks.find(({ column }) => column === 'offset')
+  const search = reader => workers.findRows({ file: reader, wanted: { positions: new Map([[1, [0, 2]]]) }, partition: null })
+  for (const bytes of [withWrongChecksum(file), flipped(file, end - 1, 0)]) {
+    const reader = { size: bytes.length, read: (from, to) => Promise.resolve(Uint8Array.from(bytes.subarray(from, to))) }
+    await assert.rejects(search(reader), /wrong checksum/)
+    assert.equal((await search({ ...reader, skipsChecks: true })).matching, 2)
+  }
+})
 
 test('the checksum of a footer is checked wherever the first read of its file begins', async () => {
   const { file } = await sampleFile()
