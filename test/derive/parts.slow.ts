@@ -102,6 +102,47 @@ test('uses of recursive parts', async t => {
       await assertRow(`SELECT id, kids[1].id AS kid FROM t ${rest}`, { id: 1, kid: 3 })
   })
 
+  await t.test('a part keeps its bytes in rows, lists and branches that are compared with bytes or hashed', async () => {
+    const text =
+      'syntax = "proto3"; message R { int32 id = 1; R child = 2; bytes raw = 3; string name = 4; repeated R kids = 5; R empty = 6; }'
+    const fields = { id: 1, child: { id: 2 }, raw: Buffer.of(8, 2), name: 'a', kids: [{ id: 2 }], empty: {} }
+    const samples = { t: [Buffer.concat([register('PROTOBUF', text), protobuf.parse(text).root.lookupType('R').encode(fields).finish()])] }
+    const md5 = `'${hash('md5', fields.raw)}'`
+    // A condition, and whether `create` warns that JSON does not match.
+    for (const [condition, warns] of Object.entries({
+      "(child, name) = (raw, 'a')": false,
+      "(child, '{}') IN ((raw, '{}'), (NULL, 'b'))": false,
+      "{a: child, b: '{}'} = {a: '\\x08\\x02'::BLOB, b: '{}'}": false,
+      "(child, raw) = (json_merge_patch(kids[1], '{}'), raw)": false,
+      "((child, raw)[1] ->> 'id') = '2'": false,
+      'child IN [raw] AND raw IN kids': false,
+      "contains(child, 'id')": false,
+      'struct_position((raw, raw), child) = 1': false,
+      "child = CASE WHEN name NOT LIKE '{%' THEN raw END": false,
+      "if(json_valid(name), NULL, child) = '\\x08\\x02'": false,
+      'nullif(raw, child) IS NULL': false,
+      'EXISTS (SELECT child INTERSECT SELECT raw)': false,
+      "hex(child || raw) = '08020802'": false,
+      'coalesce(child, raw)::VARCHAR = raw::VARCHAR': false,
+      "(raw || name || child) LIKE '%}'": false,
+      "nullif(child, raw) IS NULL AND (child ->> 'id') = '2'": false,
+      "list_zip(kids, [raw])[1][1]::VARCHAR LIKE '{%'": false,
+      "(SELECT value::VARCHAR FROM unnest(kids) u(value)) LIKE '{%'": false,
+      'hash((child, 1)) = hash((raw, 1))': false,
+      [`md5(list_aggregate(kids, 'min')) = ${md5}`]: false,
+      [`md5(coalesce(child, '{}')) = ${md5}`]: false,
+      [`md5(nullif(child, '{}')) = ${md5}`]: true,
+      "child IN (raw, '{}')": true,
+      "empty = if(id = 1, '', '{}')": true,
+      "empty IN ('', '{}')": true,
+      "child = if(id = 1, raw, '{}')": true,
+      "CASE WHEN id = 1 THEN child ELSE '{}' END = raw": true,
+    })) {
+      const { plan, run } = await compiled(job, `SELECT id FROM t WHERE ${condition}`, samples)
+      assert.deepEqual([(await run()).values, plan.partsAs, plan.comparesPartWithText], [['{"id":1}'], undefined, warns], condition)
+    }
+  })
+
   await t.test('the value of the record has the bytes of a part that a filter parses, unless the query asks for JSON', async () => {
     const valueOf = async (item: string) =>
       (await (await compiled(job, `SELECT ${item} AS value FROM t WHERE (child ->> 'id') = '2'`, { t: [value] })).run()).values
@@ -120,6 +161,8 @@ test('uses of recursive parts', async t => {
       'WHERE child = doc',
       'WHERE lower(doc) <> child',
       'WHERE child IN (doc, docs[1])',
+      'WHERE nullif(child, doc) IS NULL',
+      "WHERE (child, 1) = (doc || '', 1)",
       'JOIN unnest(docs) u(x) ON child = x',
     ])
       assert.equal(await isNoticed(rest), true, rest)
@@ -131,6 +174,9 @@ test('uses of recursive parts', async t => {
       "WHERE child = ''",
       "WHERE child = kids[1] AND doc = 'a'",
       'WHERE raw = doc',
+      "WHERE (child, doc) = (raw, 'a')",
+      'WHERE child IN docs',
+      'WHERE kids[doc::INTEGER] = raw',
     ])
       assert.equal(await isNoticed(rest), false, rest)
   })

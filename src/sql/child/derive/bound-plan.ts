@@ -120,7 +120,7 @@ function uncast(node: PlanNode): PlanNode {
   return [node, operand].some(one => typeOf(one).id.startsWith('TIMESTAMP')) ? operand : node
 }
 
-/** Whether a statement casts a value of one type to another, not counting constants. */
-export function casts(applications: readonly Application[] | null, from: string, to: string): boolean {
-  return (applications ?? []).some(one => isCast(one) && one.operands[0]!.return_type?.id === from && one.result!.id === to)
+/** Whether a statement casts bytes to text, not counting constants. That escapes quotes and all that is not ASCII. */
+export function castsBytes(applications: readonly Application[] | null): boolean {
+  return (applications ?? []).some(one => isCast(one) && one.operands[0]!.return_type?.id === 'BLOB' && one.result!.id === 'VARCHAR')
 }

@@ -101,6 +101,11 @@ export function literalOf(node: Node | undefined): { readonly kind: string; read
   return node?.['literal'] as ReturnType<typeof literalOf>
 }
 
+/** The name in lower case of the column that an item of a SELECT makes. It is empty if DuckDB chooses it. */
+export function nameOf({ alias, column_names: path }: Node): string {
+  return folded(alias ?? path?.at(-1) ?? '')
+}
+
 export function aliasOf(table: Node): string {
   return table.alias ?? table.qualified_name?.path?.at(-1) ?? table.function?.function_name ?? 'unnamed_subquery'
 }

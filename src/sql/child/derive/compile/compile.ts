@@ -9,7 +9,7 @@ import { elementName, hiddenPrefix, rowName, orderName, positionsName, separator
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
-import { applicationsOf, casts, takesElementByName } from '../bound-plan.ts'
+import { applicationsOf, castsBytes, takesElementByName } from '../bound-plan.ts'
 import { constructsIn } from './constructs.ts'
 import { Declarations } from './declarations.ts'
 import { filtersOf } from '../filters.ts'
@@ -132,11 +132,10 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
       `a column ${part} that does not reach its result, because readers would get the ${part} of the source`,
       lostPartCure(part),
     )
-  const comparesPartWithText = rewriter.parts.comparesBytes && casts(statement.applications, 'VARCHAR', 'BLOB')
-  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts, comparesPartWithText }
+  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts, comparesPartWithText: rewriter.parts.comparesText }
   const unproved = {
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
-    ...(casts(statement.applications, 'BLOB', 'VARCHAR') && { castsBytes: true as const }),
+    ...(castsBytes(statement.applications) && { castsBytes: true as const }),
   }
   return { ...statement.compiled, isChecked: true, unproved, sources, findings }
 }
@@ -169,13 +168,8 @@ async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewri
     all.map(({ name, member, ...copy }) => {
       if (name !== '' && folded(outputs[member]?.name ?? '') !== folded(name))
         throw refusal(`the column ${name} at this place`, 'Name all columns.')
-      return {
-        ...copy,
-        member: Math.max(
-          0,
-          parts.members.findIndex(one => one.name === outputs[member]!.name),
-        ),
-      }
+      const place = parts.members.findIndex(one => one.name === outputs[member]!.name)
+      return { ...copy, member: Math.max(0, place) }
     }),
   )
   const binds = (select: string): Promise<boolean> => connection.run(over(empty, select)).then(Boolean, () => false)
@@ -253,6 +247,7 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
   const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
   // If a source has times with nanoseconds, a time that the query passes on unchanged becomes a text, which keeps them. So the computed
   // outputs that are still timestamps have only microseconds. They are collected for a warning.
+  const isCut = ({ name, type }: Output): boolean => folded(name) !== 'timestamp' && /\bTIMESTAMP\b/.test(type.toString())
   const isComputed = ({ name }: Output): boolean => !passed.copies.every(all => all.some(copy => outputs[copy.member]!.name === name))
   const inMicroseconds = uses.some((use, at) => use.hasNanos(shapes[at]!.fields))
     ? (await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all)))).filter(isCut).filter(isComputed)
@@ -295,25 +290,14 @@ function mapsKeys(query: Node, place: number): boolean {
   return namesIn([...nodesOf(item)]).every(path => ['key', `${folded(aliasOf(table))}.key`].includes(folded(path.join('.'))))
 }
 
-function isCut({ name, type }: Output): boolean {
-  return folded(name) !== 'timestamp' && /\bTIMESTAMP\b/.test(type.toString())
-}
-
 /**
  * Maps lower-case column names to their original field names, for fields whose names are not valid column names. Names that the query
  * assigns with AS are left out.
  */
 function fieldNamesOf(shapes: readonly SourceShape[], query: Node): Map<string, string> {
   const given = new Set(nodesOf(query).flatMap(({ alias, column_name_alias = [] }) => [alias ?? '', ...column_name_alias].map(folded)))
-  return new Map(
-    shapes
-      .flatMap(({ fields }) => fields)
-      .flatMap(column =>
-        column.field === undefined || isFurther(column) || given.has(folded(column.name))
-          ? []
-          : [[folded(column.name), column.field] as const],
-      ),
-  )
+  const columns = shapes.flatMap(({ fields }) => fields).filter(column => !isFurther(column) && !given.has(folded(column.name)))
+  return new Map(columns.flatMap(({ name, field }) => (field === undefined ? [] : [[folded(name), field] as const])))
 }
 
 /** Runs the statement, so that the errors of its constants show. */

@@ -39,11 +39,8 @@ export function leavesIn(
       const isPart = [name, ...(/\W/.test(name) ? [''] : [])].some(first => parts.has(keyOf([first, ...path])))
       if (!isPart || opaque === undefined || (hint !== null && copies.every(copy => copy === undefined))) return leaf
       // A recursive part becomes a text, since the paths of a tree would use up all columns. In a list, it is a map of texts.
-      const [text, map] = [
-        { ...leaf, hint: 'text' },
-        { ...leaf, hint: 'map' },
-      ]
-      return opaque === 'value' ? text : [map, { ...text, path: [...leaf.path, '*'] }]
+      const text = { ...leaf, hint: 'text', path: opaque === 'value' ? leaf.path : [...leaf.path, '*'] }
+      return opaque === 'value' ? text : [{ ...leaf, hint: 'map' }, text]
     })
   })
 }

@@ -49,12 +49,8 @@ function computed(type: DuckDBType): Outline | null {
 function outlineOfCopy(fields: readonly ValueField[], { path, listDepth, lists }: Copy): Outline | null {
   let outline = copied(fields, path, true)
   // A path through a list yields a list of its values, of which a row has one.
-  for (
-    let left = lists?.length ?? Number(listDepth !== undefined);
-    left > 0 && typeof outline === 'object' && outline?.kind === 'list';
-    left--
-  )
-    outline = outline.of
+  const depth = lists?.length ?? Number(listDepth !== undefined)
+  for (let left = depth; left > 0 && typeof outline === 'object' && outline?.kind === 'list'; left--) outline = outline.of
   return outline
 }
 

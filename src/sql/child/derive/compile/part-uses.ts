@@ -4,32 +4,41 @@
  */
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
 import type { QuerySource } from '../../../derive/calls.ts'
+import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import type { UsedField } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
-import { aliasOf, argumentsOf, changedBy, column, joinsIn, leadingItemsOf, literalOf, namesIn, nodesOf, tablesIn } from '../tree.ts'
+import { aliasOf, argumentsOf, castTypeOf, changedBy, column, joinsIn, leadingItemsOf, literalOf, nameOf, namesIn } from '../tree.ts'
+import { nodesOf, tablesIn } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import { itemOf } from '../typed-fields.ts'
 import { isLambda, parametersIn, unnestColumnsOf, unnestedBy } from './text-syntax.ts'
 
 export type Form = 'bytes' | 'json'
 
-/** A part within a value or a row. `path` leads to it, with `*` for a list or a map. */
+/** A part within a value or a row. `path` leads to it, with `*` for a list or a map, and `#1` for the first place of a row. */
 interface Held {
   readonly part: UsedField
   readonly path: readonly string[]
   /** The name in the query from which an expression has taken it. Absent while it is only passed on. */
   readonly name?: Node | undefined
+  /** Absent until it is compared with anything. */
+  readonly isComparedWithText?: boolean
 }
 
-const TAKES_BYTES = /^(hash|md5\w*|sha\d+|(to_)?(hex|base64)|decode|octet_length|compare_\w+|join|(list|array)_(contains|has\w*|position))$/
-const IGNORES_PARTS = /^(operator_is(_not)?_null|len|(array_)?length|cardinality|map_(keys|contains))$/
-const CARRIES = /^(column_ref|operator_(coalesce|try)|case_expr|if|nullif|greatest|least|struct_(pack|insert|update|concat))$/
-const TAKES_ITEM = /^((list|array|struct)_(extract|element|first|last|any_value|min|max|reduce)|map_extract_value|un(nest|list))$/
-const MAKES_LIST = /^((list|array|map)(?!_(to_|string_agg|aggr))(_\w+)?|element_at|flatten|apply|filter|repeat|\|\|)$/
-const COMPARES = /^(compare_|list_|array_|nullif|join)/
-/** Stands for JSON text that is no part, and is followed like one. A part that is compared with it gets JSON. */
+const COMPARES = /^(compare_\w+|join|nullif|(list|array|struct)_(contains|has\w*|position|indexof)|map_contains_(entry|value)|&&|@>|<@)$/
+const TAKES_BYTES = /^(hash|md5\w*|sha\d+|(to_)?(hex|base64)|decode|octet_length|typeof|create_sort_key)$/
+const IGNORES_PARTS = /^(operator_is(_not)?_null|exists|array_length|cardinality|map_(keys|contains))$/
+const CARRIES =
+  /^(column_ref|scalar|operator_(coalesce|try)|case_expr|if|nullif|greatest|least|row|union_value|struct_(pack|insert|update|concat|values))$/
+const TAKES_ITEM = /^((list|array|struct|union)_(extract\w*|element|first|last|any_value|min|max|reduce)|map_extract_value|un(nest|list))$/
+const MAKES_LIST = /^((list|array|map)(?!_(to_|string_agg))(_\w+)?|element_at|flatten|apply|filter|repeat|\|\|)$/
+/** These stand for JSON text, text fields and bytes that are no parts. They are followed like parts, to find what a part meets. */
 const jsonText: Held = { part: { name: '', type: 'string' }, path: [] }
-const isPart = ({ part }: Held): boolean => part !== jsonText.part
+const plainText: Held = { part: { name: '', type: 'string' }, path: [] }
+const bytes: Held = { part: { name: '', type: 'binary' }, path: [] }
+const BYTES_TYPE = /"(blob|bytea|(var)?binary|bit(string)?)"/i
+const isPlace = (step: string): boolean => step.startsWith('#')
+const isPart = ({ part }: Held): boolean => part.isDecoded === true
 
 export class PartUses {
   /** With `isDecoded` false on the parts whose columns have bytes. */
@@ -40,13 +49,15 @@ export class PartUses {
   readonly selected = new Set<string>()
   /** The parts with bytes in their columns that the result needs as JSON, by `keyOf` their paths in the source. They must be copied. */
   readonly needingCopy: string[] = []
-  /** Whether a comparison takes the bytes of a part, and no operand is cast to bytes. */
-  comparesBytes = false
+  /** Whether the bytes of a part are compared with a text field or with JSON. */
+  comparesText = false
   readonly #forms = new Map<UsedField, Map<Node | undefined, Set<Form>>>()
 
   /** `only` gives all expressions the same form. */
   constructor(query: Node, sources: readonly QuerySource[], only?: Form) {
-    const tables = sources.flatMap(({ paths, fields }) => paths.map(path => [folded(path.join('.')), partsIn(fields)] as const))
+    const own = ['key', 'value'].flatMap(name => within(name, [bytes]))
+    const heldBy = (fields: readonly UsedField[]): Held[] => (hasDecodedFields(fields) ? [...own, ...partsIn(fields)] : [])
+    const tables = sources.flatMap(({ paths, fields }) => paths.map(path => [folded(path.join('.')), heldBy(fields)] as const))
     for (const held of this.#rowOf(query, new Map(tables), []).filter(isPart)) {
       const isRaw = /^(key|value)$/.test(held.path.join())
       // Keys and headers are never copied.
@@ -54,11 +65,12 @@ export class PartUses {
       this.#take([{ ...held, name }], isRaw ? 'bytes' : 'json')
       if (!isRaw) this.selected.add(keyOf(held.path))
     }
-    const forms = new Map(tables.flatMap(([, parts]) => parts).map(held => [held.part, only ?? this.#formOf(held)]))
+    const forms = new Map(tables.flatMap(([, all]) => all.filter(isPart)).map(held => [held.part, only ?? this.#formOf(held)]))
     const typed = (field: UsedField): UsedField => {
       if (typeof field.type === 'object') return { ...field, type: field.type.map(typed) }
       return forms.get(field) === 'bytes' ? { ...field, isDecoded: false } : field
     }
+    this.comparesText &&= only !== 'json'
     this.sources = sources.map(source => ({ ...source, fields: source.fields.map(typed) }))
   }
 
@@ -81,7 +93,8 @@ export class PartUses {
   }
 
   #take(all: readonly Held[], form: Form): Held[] {
-    for (const { part, name } of all) {
+    for (const { part, name, isComparedWithText } of all.filter(isPart)) {
+      this.comparesText ||= form === 'bytes' && isComparedWithText === true
       const uses = this.#forms.get(part) ?? this.#forms.set(part, new Map()).get(part)!
       uses.set(name, (uses.get(name) ?? new Set<Form>()).add(form))
     }
@@ -153,8 +166,10 @@ export class PartUses {
     return all.flatMap(held => {
       const [first, ...path] = held.path
       if (first === '*' || first === folded(member ?? '*')) return { ...held, path }
-      if (member === undefined) return held
-      return first === undefined ? this.#take([{ ...held, name: held.name ?? name }], 'json') : []
+      if (member === undefined || (first === undefined && isPlace(member))) return held
+      if (first === undefined) return this.#take([{ ...held, name: held.name ?? name }], 'json')
+      // A place may be that of any named member.
+      return isPlace(first) === isPlace(member) ? [] : { ...held, path }
     })
   }
 
@@ -162,32 +177,55 @@ export class PartUses {
   #valueOf(node: Node, scope: readonly Held[]): Held[] {
     // In `child.hex()`, the first argument is in the name of the function.
     const named = namesIn([node]).flatMap(names => names.reduce((all, name) => this.#below(all, name, node), [...scope]))
-    let held: Held[] = named.map(one => ({ ...one, name: one.name ?? node }))
-    const type = node['subquery_type'] === 'ANY' ? (node['comparison_type'] as string) : node.type!
+    // A name that may mean a part does not count as bytes, because it may hide or rename other columns.
+    const meant = named.some(isPart) ? named.filter(one => one.part !== bytes.part || one.path.length > 0) : named
+    let held: Held[] = meant.map(one => ({ ...one, name: one.name ?? node }))
+    const type = (node['subquery_type'] === 'ANY' ? node['comparison_type'] : (node['subquery_type'] ?? node.type)) as string
     const [kind, operands] = [folded(node.function_name ?? type), operandsOf(node)]
     if (node.subquery !== undefined) held = this.#below(underAnyName(this.#rowOf(node.subquery.node, new Map(), scope)))
-    for (const operand of operands) {
+    for (const [at, operand] of operands.entries()) {
       const parameters = [...parametersIn([operand])]
       const bound = parameters.slice(0, /reduce/.test(kind) ? 2 : 1).flatMap(name => within(name, this.#below(held)))
       const inner = [...scope.filter(({ path }) => !parameters.includes(path[0]!)), ...bound]
       const value = isLambda(operand) ? within('*', this.#valueOf(operand['expr'] as Node, inner)) : this.#valueOf(operand, scope)
-      held = [...(isLambda(operand) && /transform|apply/.test(kind) ? [] : held), ...(operand.alias ? within(operand.alias, value) : value)]
+      const isCondition = /^(case_expr|if)$/.test(kind) && at % 2 === 0 && at < operands.length - 1
+      const isIndex = /^(array|list|map)_extract/.test(kind) && at > 0
+      const step = /^row$|_zip$/.test(kind) ? `#${at + 1}` : operand.alias
+      if (isLambda(operand) && /transform|apply/.test(kind)) held = value
+      else if (kind === 'nullif' && at === 1 && !held.some(isPart)) this.#resultOf('compare_equal', node, [...held, ...value])
+      else if (!isCondition && !isIndex) held.push(...(step ? within(step, kind.endsWith('_zip') ? this.#below(value) : value) : value))
     }
-    const texts = operands.map(literalOf).flatMap(one => (one?.kind === 'STRING' ? (one.text ?? '') : []))
-    const [whole, isBinary] = [held.filter(one => isPart(one) && one.path.length === 0), operands.some(isCastToBytes)]
-    const meetsJson = COMPARES.test(kind) && !held.every(isPart)
-    this.comparesBytes ||= COMPARES.test(kind) && held.length > 0 && !meetsJson && !isBinary
-    if (meetsJson && kind === 'nullif') this.#take(held, 'json')
-    if (CARRIES.test(kind) || node['subquery_type'] === 'SCALAR') return held
-    if (TAKES_ITEM.test(kind)) return this.#below(held, texts[0])
-    if (IGNORES_PARTS.test(kind)) return this.#take(kind.startsWith('len') ? whole : [], 'json')
-    if (TAKES_BYTES.test(kind) || isCastToBytes(node)) return this.#take(held, meetsJson ? 'json' : 'bytes')
-    if (kind === '||' && whole.length === 1 && !isBinary) return this.#take(held, 'json')
+    return this.#resultOf(kind, node, held)
+  }
+
+  /** Notes what an operation takes of the parts in its operands, and returns those in its result. */
+  #resultOf(kind: string, node: Node, all: readonly Held[]): Held[] {
+    const meets = (other: Held, { path }: Held): boolean => all.some(one => one.part === other.part && keyOf(one.path) === keyOf(path))
+    const literals = operandsOf(node).flatMap(operand => literalOf(operand) ?? [])
+    const texts = literals.flatMap(one => (one.kind === 'STRING' ? (one.text ?? '') : []))
+    const hasOtherText = texts.some(text => !text.startsWith('{'))
+    // `contains` searches a text or a list.
+    const compares = COMPARES.test(kind) || (kind === 'contains' && all.some(one => one.part !== plainText.part && one.path.length > 0))
+    const held = all.map(one => (compares ? { ...one, isComparedWithText: meets(jsonText, one) || meets(plainText, one) } : one))
+    const needsJson = (one: Held): boolean => one.isComparedWithText === true && meets(jsonText, one) && !meets(bytes, one) && !hasOtherText
+    const whole = held.filter(one => isPart(one) && one.path.length === 0)
+    if (TAKES_ITEM.test(kind)) return this.#below(held, texts[0] ?? (literals[0] && `#${literals[0].text}`))
+    // `nullif` compares too, but the next operation decides what a part in its result gets.
+    if (CARRIES.test(kind)) return held.map(one => (one === jsonText && hasOtherText && kind !== 'nullif' ? plainText : one))
+    if (/^(list|array)_aggr/.test(kind)) return this.#resultOf(`list_${folded(texts[0] ?? 'string_agg')}`, {}, held)
+    if (/^len(gth)?$/.test(kind)) return this.#take(whole, 'json')
+    if (compares || IGNORES_PARTS.test(kind))
+      return held.flatMap(one => ('isComparedWithText' in one ? this.#take([one], needsJson(one) ? 'json' : 'bytes') : []))
+    if (TAKES_BYTES.test(kind)) return this.#take(held, 'bytes')
+    if (BYTES_TYPE.test(JSON.stringify(node['type_expr'] ?? null))) return [...this.#take(held, 'bytes'), bytes]
+    const binary = held.filter(one => isPart(one) || one.part === bytes.part)
+    const joinsText = kind === '||' && binary.length < 2 && binary.every(one => !isPart(one) || whole.includes(one))
     if (kind === 'map_entries') return within('*', within('value', this.#below(held)))
-    if (MAKES_LIST.test(kind)) return within('*', this.#below(held))
-    this.#take(held, 'json')
-    const isJson = held.length > 0 || /json|lambda|->>/i.test(kind + castOf(node)) || literalOf(node)?.text?.startsWith('{') === true
-    return isJson && !/^(encode|unhex|from_(hex|base64))$/.test(kind) ? [jsonText] : []
+    if (MAKES_LIST.test(kind) && !joinsText) return within('*', this.#below(held))
+    for (const one of held) this.#take([one], castTypeOf(node) === 'VARCHAR' && whole.includes(one) && meets(bytes, one) ? 'bytes' : 'json')
+    if (/^(encode|unhex|from_(hex|base64))$/.test(kind)) return [bytes]
+    if (/json|lambda|->>/i.test(kind + castTypeOf(node)) || literalOf(node)?.text?.startsWith('{') === true) return [jsonText]
+    return held.some(one => isPart(one) || one.part === jsonText.part) ? [jsonText] : meets(plainText, plainText) ? [plainText] : []
   }
 }
 
@@ -198,8 +236,9 @@ export function keyOf(path: readonly string[]): string {
 
 function partsIn(fields: readonly UsedField[]): Held[] {
   const heldBy = (field: UsedField): Held[] => {
-    if (typeof field.type === 'string') return field.isDecoded === true ? [{ part: field, path: [] }] : []
-    return groupKind(field.type) === 'struct' ? partsIn(field.type) : within('*', heldBy(itemOf(field.type)))
+    if (typeof field.type === 'object')
+      return groupKind(field.type) === 'struct' ? partsIn(field.type) : within('*', heldBy(itemOf(field.type)))
+    return field.isDecoded === true ? [{ part: field, path: [] }] : [bytes, plainText].filter(({ part }) => part.type === field.type)
   }
   return fields.flatMap(field => within(field.name, heldBy(field)))
 }
@@ -217,16 +256,4 @@ function underAnyName(columns: readonly Held[]): Held[] {
 function operandsOf(node: object): Node[] {
   const isOpen = (inner: Node): boolean => inner === node || (inner.class === undefined && inner !== (node as Node).subquery)
   return [...nodesOf(node, isOpen)].filter(inner => inner !== node && inner.class !== undefined)
-}
-
-function isCastToBytes(node: Node): boolean {
-  return /"(blob|bytea|(var)?binary|bit(string)?)"/i.test(castOf(node))
-}
-
-function castOf(node: Node): string {
-  return JSON.stringify(node['type_expr'] ?? null)
-}
-
-function nameOf({ alias, column_names: names }: Node): string {
-  return alias ?? names?.at(-1) ?? ''
 }

@@ -20,7 +20,7 @@ import { passItem } from './passed-times.ts'
 import { resolveRecordNames } from './record-names.ts'
 import { SourceUse } from './source-use.ts'
 import { aliasOf, argumentsOf, call, changedBy, changedIn, column, conjunctsOf, integer, namesIn, nodesOf } from '../tree.ts'
-import { refusal, replacing, rowNumber, text } from '../tree.ts'
+import { nameOf, refusal, replacing, rowNumber, text } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** Whether each visible common table expression flows, by its name in lower case. */
@@ -84,7 +84,7 @@ export class Rewriter {
     this.choosesDeletes = tested.has('value') || (this.readsChanges && tested.has('op'))
     this.passesTruncates = this.readsChanges && !this.choosesDeletes && keepsOp(query)
     if (this.passesTruncates) passTruncates(query)
-    for (const select of this.#bareSelects(query) ?? []) select.select_list = [column('value')]
+    if (this.#isBare(query)) for (const select of selectsOf(query)) select.select_list = [column('value')]
     this.passed = new PassedFields(query, {
       uses: this.uses,
       access,
@@ -108,10 +108,9 @@ export class Rewriter {
 
   /** Checks the rules that apply to every part of a query. */
   #checkExpressions(query: Node): void {
-    const nodes = [...nodesOf(query)]
-    const defined = new Set(nodes.flatMap(({ alias, column_name_alias = [] }) => [alias ?? '', ...column_name_alias].map(folded)))
+    const defined = new Set(nodesOf(query).flatMap(({ alias, column_name_alias = [] }) => [alias ?? '', ...column_name_alias].map(folded)))
     const isKeyword = (name: string): boolean => keywords.has(name) && !defined.has(name) && !this.uses.some(use => use.has(name))
-    for (const node of nodes) {
+    for (const node of nodesOf(query)) {
       const [called, named] = [folded(node.function_name ?? ''), node.column_names?.length === 1 ? folded(node.column_names[0]!) : '']
       const isUnstable =
         node.class === 'FUNCTION' && this.#functions.unstable.has(called) && !(called === 'age' && argumentsOf(node).length > 1)
@@ -127,17 +126,14 @@ export class Rewriter {
       throw refusal(`names that begin with ${hiddenPrefix}`, 'Choose another name.')
   }
 
-  /** Returns the selects of a query if each is `SELECT * FROM topic`, with at most a WHERE. */
-  #bareSelects(query: Node): Node[] | null {
-    if (query.cte_map?.map !== undefined) return null
-    if (query.type === 'SET_OPERATION_NODE') {
-      const parts = query.children!.map(child => this.#bareSelects(child))
-      return parts.includes(null) ? null : (parts as Node[][]).flat()
-    }
+  /** Whether each select of a query is `SELECT * FROM topic`, with at most a WHERE. */
+  #isBare(query: Node): boolean {
+    if (query.cte_map?.map !== undefined) return false
+    if (query.type === 'SET_OPERATION_NODE') return query.children!.every(child => this.#isBare(child))
     const [star, other] = query.select_list ?? []
     const isPlain = star?.class === 'STAR' && star['columns'] !== true && !Object.keys(star).some(name => name.endsWith('_list'))
     const isOfTable = star?.relation_name === undefined || folded(star.relation_name) === folded(aliasOf(query.from_table!))
-    return isPlain && isOfTable && other === undefined && query.from_table?.type === 'BASE_TABLE' ? [query] : null
+    return isPlain && isOfTable && other === undefined && query.from_table?.type === 'BASE_TABLE'
   }
 
   /** Whether any table below a node flows. */
@@ -185,7 +181,7 @@ export class Rewriter {
     // Aggregates in subqueries are over lists or VALUES.
     const expressions = [...nodesOf({ items, where }, node => node.class !== 'SUBQUERY')]
     for (const node of expressions) this.#checkItem(node, items)
-    const aliases = items.flatMap(item => item.alias ?? (isNamedKey(item) ? 'key' : [])).map(folded)
+    const aliases = items.flatMap(item => item.alias ?? (nameOf(item) === 'key' ? 'key' : [])).map(folded)
     const twice = aliases.find((name, at) => aliases.indexOf(name) < at)
     if (twice !== undefined) throw refusal(`two columns with the name ${twice}`, 'Rename one.')
     const isApart = (node: Node): boolean => node.type === 'SUBQUERY' && node.class === undefined && this.#flows(node, ctes)
@@ -220,7 +216,7 @@ export class Rewriter {
   #noteKey({ select_list: items = [], from_table: from }: Node, { flowing }: Tables, isInUnion: boolean): void {
     const { alias, use } = flowing!
     const isKey = (item: Node): boolean =>
-      isNamedKey(item) && ['key', `${folded(alias)}.key`].includes(folded(item.column_names?.join('.') ?? ''))
+      nameOf(item) === 'key' && ['key', `${folded(alias)}.key`].includes(folded(item.column_names?.join('.') ?? ''))
     const [keyAt, starAt] = [items.findIndex(isKey), items.findIndex(item => item.class === 'STAR')]
     const star = items[starAt]
     const isInStar =
@@ -230,7 +226,7 @@ export class Rewriter {
       folded(star.relation_name ?? alias) === folded(alias) &&
       !changedBy(star).some(name => folded(name) === 'key') &&
       star.rename_list === undefined &&
-      !items.some(isNamedKey)
+      !items.map(nameOf).includes('key')
     if (isInUnion) this.#keyPlaces.add(keyAt)
     this.#losesKey ||= isInUnion ? keyAt < 0 || (starAt >= 0 && starAt < keyAt) : keyAt < 0 && !isInStar
   }
@@ -386,8 +382,4 @@ function cteOf(table: Node, ctes: Ctes): boolean | undefined {
 /** Returns the outermost SELECTs: the query itself, or the parts of its unions. */
 export function selectsOf(query: Node): Node[] {
   return query.type === 'SET_OPERATION_NODE' ? query.children!.flatMap(selectsOf) : [query]
-}
-
-function isNamedKey({ alias, column_names: path }: Node): boolean {
-  return folded(alias ?? path?.at(-1) ?? '') === 'key'
 }

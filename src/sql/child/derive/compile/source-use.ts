@@ -11,7 +11,7 @@ import { isTime, nanosOf } from '../nanoseconds.ts'
 import { keyOf } from '../readings.ts'
 import { columnsOf, ownColumns, tableFields } from '../relations.ts'
 import { refusal } from '../tree.ts'
-import { columnOf, isFurther, itemOf, writtenName } from '../typed-fields.ts'
+import { columnOf, isFurther, itemOf, withItem, writtenName } from '../typed-fields.ts'
 
 type Path = readonly string[]
 
@@ -220,8 +220,7 @@ function along(paths: readonly Path[], fields: readonly ValueField[]): ValueFiel
 function narrowed(field: ValueField, paths: readonly Path[]): ValueField {
   const { type } = field
   if (typeof type === 'string' || groupKind(type) === 'map') return field
-  if (groupKind(type) === 'list')
-    return { ...field, type: [{ ...type[0]!, type: (type[0]!.type as readonly ValueField[]).map(element => narrowed(element, paths)) }] }
+  if (groupKind(type) === 'list') return withItem(field, narrowed(itemOf(type), paths))
   const isWhole = paths.some(([next]) => next !== presence && !type.some(({ name }) => folded(name) === next))
   return isWhole ? field : { ...field, type: along(paths, type) }
 }
