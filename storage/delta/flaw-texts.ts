@@ -8,7 +8,7 @@ const rewordings: readonly (readonly [stored: RegExp, shown: string])[] = [
   // Problems of column-flaws.ts
   [
     /^(.+) lacks values of another type, which are in a column with that type in its name(?=;)/,
-    'some values of $1 have a different type, and are stored in a separate column with the type as a suffix, such as _string',
+    'some values of $1 have a different type, and are stored in a separate column with the type as a suffix, such as _string, or in the field of a union branch',
   ],
   [/^(.+) lacks values of another type(?=;)/, 'some values of $1 have a different type, and are missing from the column'],
   [

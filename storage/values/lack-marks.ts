@@ -9,7 +9,7 @@ import type { MissReason } from './missed-fields.ts'
  * - `message`: the fields of a message were not read, mostly for lack of its schema. Release 0.4.0 also wrote it for `malformed`
  * - `malformed`: a message has no fields, because it is malformed or of another format
  * - `unknown-field`: the schema of a Protobuf message lacks the field
- * - `moved`: the value is in the column `<name>_<type>`
+ * - `moved`: the value is in the column `<name>_<type>`, or in that of a union's branch
  * - `keys`: a field of the values is named `keyFields`, like the column that has the fields of keys
  */
 export type LackReason = MissReason | 'malformed' | 'unknown-field' | 'moved' | 'keys'

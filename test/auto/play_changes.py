@@ -178,12 +178,13 @@ class Topic:
                 for name, type in members_of(history.versions[-1]):
                     counts["table values"] += 1
                     if seen(type, got := value_at(row, (*root, name))) != wanted[name]:
-                        wrong.setdefault(name, f"{reader}, record {row['offset']}: {name} is {got!r}, not {wanted[name]!r}")
-            for name, text in wrong.items():
-                # Only a record that has lost its last field, or a union that no longer fits its column, may be in another column.
-                if not history.has_emptied(name) and not history.has_narrowed(name):
+                        # Only a record that has lost its last field, or a union that has lost branches, may be in another column.
+                        may_move = history.has_emptied(name) or history.has_narrowed(name, self.records[row["offset"]].version)
+                        wrong.setdefault((name, may_move), f"{reader}, record {row['offset']}: {name} is {got!r}, not {wanted[name]!r}")
+            for (name, may_move), text in wrong.items():
+                if not may_move:
                     self.differs(history, text)
-                elif self.select(".".join((*root, name)))[1]:
+                elif any("in another column" in warning for warning in self.select(".".join((*root, name)))[1]):
                     counts["in another column with a warning"] += 1
                 else:
                     self.differs(history, f"{text}, and SQL does not warn")

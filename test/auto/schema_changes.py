@@ -155,12 +155,23 @@ class Changes:
         empty = [type["id"] for type in types_in(dict(members_of(self.versions[-1]))[name]) if type.get("fields") == []]
         return any(type["id"] in empty and type["fields"] for root in self.versions for type in types_in(root))
 
-    def has_narrowed(self, name):
-        """Whether a union in a top-level field has become one type that is no record, and has lost a branch of another type."""
-        plain = {one["id"] for type in types_in(dict(members_of(self.versions[-1]))[name]) for one in values_of(type) if one["kind"] != "record"}
-        in_structs = {one["id"] for type in types_in(self.versions[-1]) if is_struct(type) for one in values_of(type)}
-        unions = [values_of(type) for root in self.versions for type in types_in(root)]
-        return any(one["id"] in plain - in_structs and any(other is not one and not other.get("is_twin") for other in union) for union in unions for one in union)
+    def has_narrowed(self, name, version):
+        """Whether a top-level field had a union in this version whose struct has become one type, or has lost its int to the long."""
+        def narrowed(known, written):
+            own = {branch["id"]: branch for branch in values_of(written)}
+            pairs = [(one, own.pop(one["id"])) for one in values_of(known) if one["id"] in own]
+            if is_struct(written) and (not is_struct(known) or any(one.get("is_twin") for one in own.values())):
+                return True
+            return any(inside(*pair) for pair in pairs)
+
+        def inside(known, written):
+            if "item" in known:
+                return narrowed(known["item"], written["item"])
+            own = {field["number"]: field["type"] for field in written.get("fields", [])}
+            return any(narrowed(field["type"], own[field["number"]]) for field in known.get("fields", []) if field["number"] in own)
+
+        field = {"fields": [one for one in self.versions[-1]["fields"] if one["name"] == name]}
+        return self.schema_type == "AVRO" and inside(field, self.versions[version])
 
     def fits_expressions(self, known):
         """A Protobuf bool that becomes a number is not cut to true. It may fail the record instead, which would hide the other histories."""

@@ -1,6 +1,7 @@
 /** Changes of schemas that the generated histories do not make. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { columnFlawsIn } from '../../storage/delta/column-flaws.ts'
 import { typingOf } from '../../storage/delta/typing.ts'
 import { parseMarks, printMarks } from '../../storage/values/auto/marks.ts'
 import { framed, guidHeader } from '../schemas/columns/support.ts'
@@ -83,22 +84,31 @@ test('keys of tombstones and ids in headers follow a rename', () =>
 const typeOf = (name: string, ...fields: object[]) => ({ type: 'record', name, fields })
 const [paid, refunded] = [typeOf('Paid', field('amount', 'long')), typeOf('Refunded', field('reason', 'string'))]
 
+const movedIn = ({ snapshot }: Scene) =>
+  columnFlawsIn({ metadata: snapshot.metadata, files: [...snapshot.allFiles()] }).map(
+    flaw => /^\W*(\w+)\W* lacks values of another type/.exec(flaw)?.[1],
+  )
+
 test('old rows keep their column when a union of one type gains another', () =>
   Scene.run({ values: auto }, async scene => {
     await scene.flush((await scene.schema([field('event', [paid])]))({ event: { amount: 30 } }))
     await scene.flush((await scene.schema([field('event', [paid, refunded])]))({ event: { Paid: { amount: 5 } } }))
     assert.deepEqual(scene.types, { 'event.Paid.amount': 'long', 'event.Refunded.reason': 'string' })
     assert.deepEqual(await scene.column('event.Paid.amount'), [30n, 5n])
+    assert.deepEqual(movedIn(scene), [])
   }))
 
-test('old rows move to the plain column when a union becomes one type', () =>
+test('old rows keep their columns when a union becomes one type, and the table says so', () =>
   Scene.run({ values: auto }, async scene => {
     const first = await scene.schema([field('n', ['int', 'long']), field('event', [paid])])
     await scene.flush(first({ n: { int: 1 }, event: { amount: 10 } }), first({ n: { long: 2 }, event: { amount: 20 } }))
     await scene.flush((await scene.schema([field('n', 'long'), field('event', ['null', paid])]))({ n: 3, event: { amount: 30 } }))
-    assert.deepEqual(scene.types, { n: 'long', 'event.amount': 'long', 'event.Paid.amount': 'long' })
-    assert.deepEqual(await scene.column('n'), [1n, 2n, 3n])
-    assert.deepEqual(await scene.column('event.amount'), [10n, 20n, 30n])
+    assert.deepEqual(await scene.column('n'), [null, null, 3n])
+    assert.deepEqual(await scene.column('n_struct.int'), [1n, null, null])
+    assert.deepEqual(await scene.column('n_struct.long'), [null, 2n, null])
+    assert.deepEqual(await scene.column('event.amount'), [null, null, 30n])
+    assert.deepEqual(await scene.column('event.Paid.amount'), [10n, 20n, null])
+    assert.deepEqual(movedIn(scene), ['event', 'n'])
   }))
 
 test('a union that loses a type which the column cannot hold keeps its values in a struct', () =>

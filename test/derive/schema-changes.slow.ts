@@ -85,15 +85,16 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(values, ['{"status":"b","s":"B"}'])
   })
 
-  await t.test('a query that names the branches of an older union still gets them', async () => {
+  await t.test('a plan without mergesUnions gets the branches of an older union', async () => {
     const wide = orders(['null', card, cash])(1, 1, 'visa')
     const narrow = orders(['null', card])(2, 1, 'amex')
     // Release 0.9.0 had the columns of both schemas, and stored the newest schema first.
-    const read = stored => {
+    const read = mergesUnions => stored => {
       const plan = planOf(stored)
-      return { ...plan, sources: [{ ...plan.sources[0], schemaIds: [narrow, wide].map(value => value.readInt32BE(1)) }] }
+      return { ...plan, mergesUnions, sources: [{ ...plan.sources[0], schemaIds: [narrow, wide].map(value => value.readInt32BE(1)) }] }
     }
-    const rows = async (sql: string, known: Buffer) => (await (await compiled(job, sql, { t: [known] }, read)).run([wide])).values
+    const rows = async (sql: string, known: Buffer) =>
+      (await (await compiled(job, sql, { t: [known] }, read(known === narrow || undefined))).run([wide])).values
     assert.deepEqual(await rows("SELECT id FROM t WHERE payment.Card.brand = 'visa'", wide), ['{"id":1}'])
     assert.deepEqual(await rows('SELECT payment.Card.brand FROM t', wide), ['{"brand":"visa"}'])
     assert.deepEqual(await rows('SELECT payment.brand FROM t', narrow), ['{"brand":"visa"}'])

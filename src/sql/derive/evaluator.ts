@@ -46,7 +46,7 @@ export class Evaluator {
     this.#fixed = { plan, source, sourceId }
     // DuckDB needs about twelve times the size of a JSON text to parse it. A record beyond that fails alone, and does not stop the topic.
     this.#documentBytesMax = Math.min(Math.max(config['sql.memory.bytes'] / 16, 16 * 2 ** 20), 64 * 2 ** 20)
-    this.schemas = new SourceSchemas(plan.sources[source]!, layouts, config)
+    this.schemas = new SourceSchemas(plan, source, layouts, config)
   }
 
   /** The parts must ascend by partition. Rejects with the errors of `run`, or if the schema registry does not answer. */

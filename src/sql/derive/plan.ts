@@ -126,6 +126,8 @@ export interface Compiled {
   readonly multiplies: boolean
   /** Absent in plans of releases before 0.9.0, which are checked before they run (`earlier-plans.ts`), and copy recursive parts as bytes. */
   readonly isChecked?: true
+  /** Absent in plans of releases before 0.10.0, and if the query names a branch that its schema no longer has (ADR 213). */
+  readonly mergesUnions?: true
   /** Absent in plans of releases before 0.6.0. */
   readonly unproved?: Unproved
 }

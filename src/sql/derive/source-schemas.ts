@@ -6,37 +6,39 @@ import { foreignRefs } from '../../../storage/flush/topic-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SizedSchema } from '../../../storage/schemas/schema-layouts.ts'
+import { withUnmerged } from '../../../storage/values/auto/former-columns.ts'
 import { schemaKey } from '../../../storage/values/auto/marks.ts'
 import { readersAmong, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueOptions } from '../../../storage/values/value-encoder.ts'
-import { groupKind } from '../../../storage/values/value-fields.ts'
 import { formatsOf } from '../../topics/topic-log-config.ts'
 import type { Config } from '../../config/settings.ts'
-import { columnsOf } from '../child/derive/relations.ts'
-import { itemOf } from '../child/derive/typed-fields.ts'
 import { SCHEMA_COLUMNS_MAX } from './calls.ts'
-import type { SourcePlan, UsedField } from './plan.ts'
+import type { Plan, SourcePlan } from './plan.ts'
 
 /** If more schemas than this are cached, the cache is cleared before the next step. */
 const KEPT_MAX = 256
 
+type Known = { readonly id: number; readonly layout: Layout }
+
 export class SourceSchemas {
   readonly #plan: SourcePlan
+  readonly #mergesUnions: boolean
   readonly #layouts: Layouts
   readonly #config: ValuesConfig
   readonly #found = new Map<SchemaRef, SizedSchema>()
   /** The schemas that the source had when the query was set, the newest first. */
-  #known: { readonly id: number; readonly layout: Layout }[] | undefined
+  #known: Known[] | undefined
   readonly #readers = new WeakMap<SizedSchema, readonly Layout[]>()
   #latest: SizedSchema | undefined
   #foreign: ReadonlySet<SchemaRef> = new Set()
 
-  constructor(plan: SourcePlan, layouts: Layouts, config: Config) {
-    this.#plan = plan
+  constructor(plan: Plan, source: number, layouts: Layouts, config: Config) {
+    this.#plan = plan.sources[source]!
+    this.#mergesUnions = plan.mergesUnions === true
     this.#layouts = layouts
-    this.#config = valuesConfigOf(plan.configs, config)
+    this.#config = valuesConfigOf(this.#plan.configs, config)
   }
 
   /** The schema ids that were looked up in the last step and that the registry lacks. */
@@ -64,10 +66,7 @@ export class SourceSchemas {
   async begin(): Promise<void> {
     if (this.#plan.fields.length === 0 && (this.#plan.copies ?? this.#plan.texts) === undefined) return
     for (const ref of this.#found.size > KEPT_MAX ? [...this.#found.keys()] : this.unknown) this.#found.delete(ref)
-    const byId = async (id: number): Promise<SizedSchema> => answered(await this.#layouts.byRef(id))
-    this.#known ??= (await Promise.all(this.#plan.schemaIds.map(byId))).flatMap(({ schema }, at) =>
-      typeof schema === 'string' ? [] : [{ id: this.#plan.schemaIds[at]!, layout: withDeclaredTypes(schema) }],
-    )
+    this.#known ??= await this.#findKnown()
     if (this.#config.subject !== undefined) this.#latest = answered(await this.#layouts.latest(this.#config.subject))
     await this.find([])
   }
@@ -83,13 +82,18 @@ export class SourceSchemas {
     this.#foreign = await foreignRefs(this.#layouts, this.#config.subject, this.#latest, [...this.#found])
   }
 
+  async #findKnown(): Promise<Known[]> {
+    const { schemaIds, fields, named = fields, texts = [] } = this.#plan
+    const found = await Promise.all(schemaIds.map(async id => ({ ...answered(await this.#layouts.byRef(id)), id })))
+    const known = found.flatMap(({ id, schema }) => (typeof schema === 'string' ? [] : { id, layout: withDeclaredTypes(schema) }))
+    const paths = texts.flatMap(text => (text === null ? [] : [text.path]))
+    return this.#mergesUnions ? known : withUnmerged(known, named, paths)
+  }
+
   #readersOf(writer: Layout, id = Infinity): Layout[] {
-    const { schemaIds, fields, copies = [], texts = [] } = this.#plan
-    const named = [...columnsOf(fields).map(column => column.fields), ...[...copies, ...texts].map(one => one?.path ?? [])]
-    const [paths, wholes] = [named.filter(path => path.length > 1), fields.flatMap(wholesIn)]
     const all = (this.#known ?? []).map((known): Layout => {
-      const isOlder = id <= known.id || schemaIds.includes(id)
-      return { ...known.layout, queried: isOlder ? 'older' : 'newer', paths, wholes }
+      const isOlder = id <= known.id || this.#plan.schemaIds.includes(id)
+      return { ...known.layout, queried: isOlder ? 'older' : 'newer' }
     })
     return readersAmong(all, writer)
   }
@@ -99,12 +103,6 @@ export class SourceSchemas {
 export function valuesConfigOf(configs: SourcePlan['configs'], config: Config): ValuesConfig {
   const { keyFormat: _, ...values } = formatsOf({ configs }, config).auto
   return values
-}
-
-/** The names of the structs in a field that expressions take whole. The items of a list or a map have its name. */
-function wholesIn({ name, type, isPartial }: UsedField): string[] {
-  if (typeof type === 'string') return []
-  return groupKind(type) === 'struct' ? [...(isPartial ? [] : [name]), ...type.flatMap(wholesIn)] : wholesIn({ ...itemOf(type), name })
 }
 
 function answered(found: SizedSchema): SizedSchema {

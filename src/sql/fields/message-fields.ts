@@ -17,6 +17,8 @@ import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn,
 import type { Column, NamedColumn } from './columns.ts'
 import { defaultWarnings, messagesIn } from './declared-defaults.ts'
 import { limitHints } from './fields-beyond-limit.ts'
+import { unionPairs } from './former-unions.ts'
+import type { ColumnPair } from './former-unions.ts'
 import { columnNameHints, escapeWarnings, hiddenFieldWarnings, recordWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
 import { hasFirstValues, parsedValueWarnings, withLastValues } from './repeated-fields.ts'
 import { changeWarnings, changesOf, groupsOf, messagesOf } from './schema-history.ts'
@@ -171,7 +173,12 @@ async function checked(parts: FieldParts, view: TopicView, added: AddedFields | 
     messages.push(...(await messagesOf(groups, view, services.layouts)))
     return changeWarnings(view, changes, [...new Set(named.flatMap(({ column }) => withDescendants(column)))])
   })
-  await check('The columns', () => siblingWarnings(job, view, named, all, changes))
+  let ofUnions: readonly ColumnPair[] = []
+  await check('The unions', async () => {
+    ofUnions = await unionPairs(job, view, named, all, services.layouts)
+    return []
+  })
+  await check('The columns', () => siblingWarnings(job, view, named, all, changes, ofUnions))
   await check('The values', () => asBytesWarnings(job, view, named, services))
   if (stale !== null && view.progress !== null && warnings.length === before)
     await check('The rows', () => staleWarnings(job, view, stale, named))

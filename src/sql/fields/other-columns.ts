@@ -5,13 +5,14 @@ import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { doubtfulNames, isKeyStruct, messageColumns, pathText, startsWith, twinsOf, valuesIn, withDescendants } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
+import type { ColumnPair } from './former-unions.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { cureOf, listText, rowsText } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 
 /**
  * A field has several columns after a change of its type or name, and if names differ only in case. `all` has the columns of the table, at
- * any depth.
+ * any depth. `ofUnions` are further pairs to check.
  */
 export async function siblingWarnings(
   job: Job,
@@ -19,19 +20,22 @@ export async function siblingWarnings(
   named: readonly NamedColumn[],
   all: readonly Column[],
   changes: readonly SchemaChange[],
+  ofUnions: readonly ColumnPair[] = [],
 ): Promise<string[]> {
   const spelled = new Set(named.flatMap(one => (one.spelled === null ? [] : [one.column])))
   const used = new Set(named.flatMap(({ column }) => withDescendants(column)))
-  const pairs = [...used].flatMap(column => {
+  const siblings = [...used].flatMap((column): ColumnPair[] => {
     const others = new Set([...twinsOf(column, all), ...renamedFrom(column, changes, all)])
     // A statement that names both columns needs no warning. One that gets both through a `*` or a struct is warned once per pair.
     const isKnown = (other: Column): boolean =>
       spelled.has(column) ? spelled.has(other) : spelled.has(other) || (used.has(other) && all.indexOf(other) < all.indexOf(column))
     return [...others].filter(other => other !== column && !isKnown(other)).map(other => ({ column, other }))
   })
+  const pairs = [...siblings, ...ofUnions]
   if (pairs.length === 0) return []
   const counts = pairs.map(
-    ({ column, other }) => `count(*) FILTER (${valuesIn([column], 't')} = 0 AND ${valuesIn([asWhole(other)], 't')} > 0)`,
+    ({ column, other, isBranch }) =>
+      `count(*) FILTER (${isBranch ? '' : `${valuesIn([column], 't')} = 0 AND `}${valuesIn([asWhole(other)], 't')} > 0)`,
   )
   const [row] = (await job.select(`SELECT ${counts.join(', ')} FROM ${view.rows} t WHERE ${view.filter}`, 1, 'covered')).rows as [number[]]
   const lacks = pairs.flatMap(({ column, other }, at) =>

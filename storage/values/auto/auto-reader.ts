@@ -110,13 +110,14 @@ export class AutoReader {
 
   #decoderOf(writer: Layout, ref: SchemaRef): Decoder {
     const schema = this.#schema
-    const { reader, layout, key, hash } = readingOf(this.#part, ref, writer, this.#options.schemas?.newest)
+    const { reader, layout, key, hash, moves } = readingOf(this.#part, ref, writer, this.#options.schemas?.newest)
     this.#marks.add(`${key}=${hash}`)
     const values = new LayoutReader(layout, schema, this.#columns, () => {
       const parent = this.#parent()
       if (parent === null) return null
       if (this.#part === 'value') addSchemaColumn(schema)
       addColumns(reader, schema, parent)
+      for (const { to } of moves) schema.moved.add([...parent.path, ...to].join('.') || '*')
       for (const { type, path } of schema.leaves) this.#columns.leaf(type as LeafType, path)
       return parent
     })

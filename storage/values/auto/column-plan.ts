@@ -19,7 +19,6 @@ import { jsonMark, parsedSchemaKey, parsedWish, partsOf, subjectKey } from './ma
 import type { RecordPart } from './marks.ts'
 import { addColumns, readingOf, withDeclaredTypes } from './readings.ts'
 import type { Reading } from './readings.ts'
-import { resolveUnmerged } from './resolution.ts'
 import type { CandidateType } from './candidate-types.ts'
 
 export interface ColumnPlanOptions {
@@ -141,19 +140,13 @@ class Placed {
 
   /**
    * Returns the columns that the layouts added so far do not use, among the sibling columns and those that the writers' own schemas would
-   * use. The columns of the branches of a merged union stay, like those of a removed field.
+   * use.
    */
   vacated(known: readonly Known[], options: ColumnPlanOptions): FieldNode[] {
     const own = new Placed(options)
     own.add(known, 'writer')
-    const unmerged = new Placed(options)
-    const avro = known.filter(({ writer }) => writer.format === 'avro')
-    unmerged.add(
-      avro.map(one => ({ ...one, layout: resolveUnmerged(one.writer, one.reader) })),
-      'layout',
-    )
-    const nodes = this.nodes.filter(({ path }) => unmerged.find(path)?.isStated !== true)
-    const siblings = new Set(this.nodes.flatMap(siblingsOf))
+    const { nodes } = this
+    const siblings = new Set(nodes.flatMap(siblingsOf))
     const isWaiting = (node: FieldNode): boolean => node.isDeclared || [node, ...nodesBelow(node)].some(({ wish }) => wish !== null)
     return nodes.filter(node => !node.isStated && !isWaiting(node) && (siblings.has(node) || own.find(node.path)?.isStated === true))
   }

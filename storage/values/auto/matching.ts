@@ -56,10 +56,14 @@ export function matchFields(writer: Layout, written: number, reader: Layout, rea
   return matchedBy(reader.queried === undefined ? [byAlias, byName] : [byAlias, byName, byOwnAlias], own, fields)
 }
 
-/** Several plain numbers, or a text and bytes, can have the same match. */
-export function matchBranches(writer: Layout, written: readonly LayoutField[], reader: Layout, read: readonly LayoutField[]): Matches {
-  const baseOf = (type: LayoutType, layout: Layout): string =>
-    typeof type === 'number' ? 'named' : kindOf(avroBaseOf(resolved(type, layout)))
+/** With `merges`, several plain numbers, or a text and bytes, can have the same match, and promotions also count in reverse. */
+export function matchBranches(
+  writer: Layout,
+  written: readonly LayoutField[],
+  reader: Layout,
+  read: readonly LayoutField[],
+  merges: boolean,
+): Matches {
   const by =
     (isMatch: (from: LayoutType, to: LayoutType) => boolean): Rule =>
     ([, from], free) =>
@@ -73,9 +77,10 @@ export function matchBranches(writer: Layout, written: readonly LayoutField[], r
     byTypes((from, to) => areVersions(writer, from, reader, to)),
     by((from, to) => typeof from !== 'number' && baseOf(from, writer) === baseOf(to, reader)),
     by(isPromoted),
-    by((from, to) => reader.queried !== undefined && promotions[baseOf(to, reader)]?.includes(baseOf(from, writer)) === true),
+    by((from, to) => merges && promotions[baseOf(to, reader)]?.includes(baseOf(from, writer)) === true),
   ]
   const matches = matchedBy(rules, written, read)
+  if (!merges) return matches
   for (const own of written.filter(branch => !matches.has(branch) && branch[1] === baseOf(branch[1], writer))) {
     const shared = read.find(([, to]) => isPromoted(own[1], to))
     if (shared !== undefined) matches.set(own, shared)
@@ -83,12 +88,32 @@ export function matchBranches(writer: Layout, written: readonly LayoutField[], r
   return matches
 }
 
+/** As `matchBranches`, in release 0.9.0: a branch whose first choice is taken has no match. */
+export function matchEarlier(writer: Layout, written: readonly LayoutField[], reader: Layout, read: readonly LayoutField[]): Matches {
+  const others = read.filter(([name]) => !written.some(([own]) => own === name))
+  const bases = others.map(([, type]) => baseOf(type, reader))
+  const firstChoice: Rule = ([name, type]) => {
+    if (read.some(([other]) => other === name)) return name
+    if (typeof type === 'number') return others.find(([, to]) => typeof to === 'number' && isNewerName(writer, type, reader, to))?.[0]
+    const base = baseOf(type, writer)
+    return (others[bases.indexOf(base)] ?? others[bases.findIndex(other => promotions[base]?.includes(other) === true)])?.[0]
+  }
+  return matchedBy([firstChoice], written, read)
+}
+
+function baseOf(type: LayoutType, layout: Layout): string {
+  return typeof type === 'number' ? 'named' : kindOf(avroBaseOf(resolved(type, layout)))
+}
+
 /** Whether a named type of the reader is a version of one of the writer. Namespaces do not count. */
 export function areVersions(writer: Layout, written: number, reader: Layout, read: number): boolean {
-  const [from, to] = [writer.named?.[written], reader.named?.[read]]
-  if (from === undefined || to === undefined) return false
-  const has = (names: readonly string[], name: string): boolean => names.some(other => simpleName(other) === simpleName(name))
-  return has([to.name, ...(to.aliases ?? [])], from.name) || (reader.queried !== undefined && has(from.aliases ?? [], to.name))
+  return isNewerName(writer, written, reader, read) || (reader.queried !== undefined && isNewerName(reader, read, writer, written))
+}
+
+/** Whether a type of `newer` has the name of a type of `older`, or has it as an alias. */
+function isNewerName(older: Layout, before: number, newer: Layout, after: number): boolean {
+  const [from, to] = [older.named?.[before], newer.named?.[after]]
+  return from !== undefined && to !== undefined && [to.name, ...(to.aliases ?? [])].some(name => simpleName(name) === simpleName(from.name))
 }
 
 /** Returns the branches of a union. Any other type counts as a union with a single branch. */

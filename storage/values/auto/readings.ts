@@ -12,6 +12,8 @@ import type { FileSchemas } from '../schema/schema-readers.ts'
 import { schemaKey, shortHash } from './marks.ts'
 import type { RecordPart } from './marks.ts'
 import { areVersions, simpleName } from './matching.ts'
+import { movesBetween } from './moves.ts'
+import type { Move } from './moves.ts'
 import { resolve } from './resolution.ts'
 
 export interface Reading {
@@ -22,6 +24,8 @@ export interface Reading {
   /** The key and the value of the *mark* that a data file with such rows gets in the Delta log, to record how they were typed. */
   readonly key: string
   readonly hash: string
+  /** In a table: the branches of the writer's unions that keep their own columns, although `reader` has their values in others. */
+  readonly moves: readonly Move[]
 }
 
 export function withDeclaredTypes(layout: Layout): Layout {
@@ -35,10 +39,15 @@ export function withDeclaredTypes(layout: Layout): Layout {
 export function readingOf(part: RecordPart, ref: SchemaRef, writer: Layout, newest: FileSchemas['newest']): Reading {
   const found = [newest?.get(schemaKey(part, ref)) ?? []].flat()
   const reader = found.flatMap(layout => versionIn(withDeclaredTypes(layout), writer) ?? [])[0] ?? writer
-  const layout = resolve(writer, reader)
+  const narrowed = new Set<string>()
+  const layout = resolve(writer, reader, narrowed)
+  const mayHaveMoves = narrowed.size > 0 && reader.queried === undefined
+  const moves = mayHaveMoves ? movesBetween(layout, resolve(writer, { ...reader, queried: 'older' })) : []
+  // The moves give a file a mark that release 0.9.0 did not write.
+  const hash = shortHash(moves.length === 0 ? layout : [layout, moves])
   const message = writer.format === 'protobuf' ? (writer.root as number) : undefined
   // A writer that is newer than a query keeps the order and the set of its own fields.
-  return { reader: reader.queried === 'newer' ? layout : reader, layout, key: schemaKey(part, ref, message), hash: shortHash(layout) }
+  return { reader: reader.queried === 'newer' ? layout : reader, layout, key: schemaKey(part, ref, message), hash, moves }
 }
 
 /** Returns the type in `newer` that is a version of the root of `writer`. Returns null if there is none, as with a different event type. */

@@ -16,7 +16,7 @@ import type { EnumType, FilledField, InlineType, Layout, LayoutField, LayoutType
 import { leafTypeOf } from '../layout/leaf-types.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
 import { wire as wireTypes, wireOf } from '../protobuf/proto-skip.ts'
-import { branchesOf, hasValue, kindOf, matchBranches, matchFields } from './matching.ts'
+import { branchesOf, hasValue, kindOf, matchBranches, matchEarlier, matchFields } from './matching.ts'
 
 /** One type can be paired with many types of the other schema. Beyond this many pairs, the writer's types stay as they are. */
 const pairsMax = 20_000
@@ -24,14 +24,11 @@ const pairsMax = 20_000
 /**
  * `reader` is null if there is no newer schema. Results are compared to tell whether rows would differ, so the result omits whatever in the
  * reader does not change the rows, such as a new field whose default is null. Even another order of its types makes tables backfill.
+ *
+ * The keys of the reader's fields in which a union of the writer has lost branches are added to `narrowed`.
  */
-export function resolve(writer: Layout, reader: Layout | null): Layout {
-  return new Resolver(writer, reader ?? writer, true).layout()
-}
-
-/** As `resolve`, but no union is merged: each branch keeps its own column. */
-export function resolveUnmerged(writer: Layout, reader: Layout): Layout {
-  return new Resolver(writer, reader, false).layout()
+export function resolve(writer: Layout, reader: Layout | null, narrowed = new Set<string>()): Layout {
+  return new Resolver(writer, reader ?? writer, narrowed).layout()
 }
 
 type Named = RecordType | EnumType
@@ -40,17 +37,20 @@ class Resolver {
   readonly #writer: Layout
   readonly #reader: Layout
   readonly #isWriterNewer: boolean
-  readonly #merges: boolean
+  /** Whether unions get the form that release 0.9.0 gave them. */
+  readonly #isEarlier: boolean
+  readonly #narrowed: Set<string>
   readonly #types: Named[] = []
   readonly #filled: Record<number, readonly FilledField[]> = {}
   readonly #indexes = new Map<string, number>()
   /** Pending tasks that build the types which already have an index. Recursion instead could be as deep as the schema is long. */
   readonly #work: (() => void)[] = []
 
-  constructor(writer: Layout, reader: Layout, merges: boolean) {
+  constructor(writer: Layout, reader: Layout, narrowed: Set<string>) {
     this.#writer = writer
     this.#reader = reader
-    this.#merges = merges
+    this.#narrowed = narrowed
+    this.#isEarlier = reader.queried === 'older' && reader.unmerged !== undefined
     this.#isWriterNewer = reader.queried === 'newer'
   }
 
@@ -61,7 +61,7 @@ class Resolver {
     const { queried } = reader
     const layout = { format: writer.format, root, types: this.#types, filled: this.#filled, ...(queried && { queried }) }
     // The records in which branches were wrapped must not pass for top-level fields.
-    const isValue = !hasRootFields(writer) && !hasRootFields(reader) && hasRootFields(layout)
+    const isValue = !this.#isEarlier && !hasRootFields(writer) && !hasRootFields(reader) && hasRootFields(layout)
     return isValue ? { ...layout, root: ['record', [['value', root]]] } : layout
   }
 
@@ -89,11 +89,12 @@ class Resolver {
     return index
   }
 
-  /** `field` is the reader's name for the Avro field or branch that has the type. */
-  #type(written: LayoutType, read: LayoutType, field?: string): LayoutType {
+  /** `field` is the key of the reader's Avro field that has the type: `<index in types> <name>`, or empty at the top level. */
+  #type(written: LayoutType, read: LayoutType, field = ''): LayoutType {
     const [from, to] = [resolved(written, this.#writer), resolved(read, this.#reader)]
     if (this.#indexes.size > pairsMax) return this.#copy(written, this.#writer)
-    if (kindOf(from) === 'union' || kindOf(to) === 'union') return this.#union(written, read, field)
+    if (kindOf(from) === 'union' || kindOf(to) === 'union')
+      return this.#isEarlier ? this.#earlierUnion(written, read) : this.#union(written, read, field)
     if (typeof from !== 'string' && typeof to !== 'string') {
       const pair = `${written as number} ${read as number}`
       if (from[0] === 'array' && to[0] === 'array') return ['array', this.#type(from[1], to[1], field)]
@@ -147,76 +148,64 @@ class Resolver {
     if (filled.length > 0) this.#filled[index] = filled
     return own.map(field => {
       const [[name, type], match] = [field, matches.get(field)]
-      return match === undefined ? [name, this.#copy(type, writer)] : [match[0], this.#type(type, match[1], match[0])]
+      return match === undefined ? [name, this.#copy(type, writer)] : [match[0], this.#type(type, match[1], `${read} ${match[0]}`)]
     })
   }
 
-  /** Resolves two types of which at least one is a union, and gives the result the reader's form: a struct with a field for each branch, or not. */
-  #union(written: LayoutType, read: LayoutType, field: string | undefined): LayoutType {
+  /**
+   * Resolves two types of which at least one is a union. A single type is wrapped if the reader has a struct with a field for each branch.
+   * For a query, branches are also merged into the reader's column. In a table they keep their own columns.
+   */
+  #union(written: LayoutType, read: LayoutType, field: string): LayoutType {
     const [writer, reader] = [this.#writer, this.#reader]
     const [from, to] = [branchesOf(written, writer), branchesOf(read, reader).filter(hasValue)]
     const [values, wasStruct, isRoot] = [from.filter(hasValue), isStruct(written, writer), isRootUnion(written, writer)]
     const toStruct = isStruct(read, reader)
+    const names = new Set(to.map(([name]) => name))
+    if (wasStruct && (!toStruct || values.some(([name]) => !names.has(name)))) this.#narrowed.add(field)
+    const merges = reader.queried !== undefined && reader.unmerged?.includes(field) !== true
     const isPlain = !toStruct && !isRoot && values.length === 1 && to.length === 1
-    const matches = isPlain ? new Map([[values[0]!, to[0]!]]) : matchBranches(writer, values, reader, to)
+    const matches = isPlain ? new Map([[values[0]!, to[0]!]]) : matchBranches(writer, values, reader, to, merges)
     const branches = from.map((branch): LayoutField => {
       const match = matches.get(branch)
       if (match === undefined) return [branch[0], this.#copy(branch[1], writer)]
-      const type = this.#type(branch[1], match[1], toStruct || wasStruct ? match[0] : field)
-      const isWrapped = toStruct && (!wasStruct || (from.length === 1 && !isRoot && this.#namesWrapped(field, branch[0], match)))
-      return isWrapped ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
+      const type = this.#type(branch[1], match[1], field)
+      return toStruct && !wasStruct ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
     })
     if (kindOf(resolved(written, writer)) !== 'union') return branches[0]![1]
+    if (!merges) return ['union', branches]
     const main = from.indexOf([...matches.keys()][0]!)
     const mergedAs = (typeOf: (branch: LayoutField, at: number) => LayoutType, unresolved: number[]): LayoutType => [
       'union',
       branches.map((branch, at) => (hasValue(branch) ? [branch[0], typeOf(branch, at)] : branch)),
       { main, unresolved },
     ]
-    if (toStruct) return this.#merges && new Set(matches.values()).size < matches.size ? mergedAs(wrapped, []) : ['union', branches]
-    if (!this.#merges || this.#namesBranches(field, values, to)) return ['union', branches]
+    if (toStruct) return new Set(matches.values()).size < matches.size ? mergedAs(wrapped, []) : ['union', branches]
     // A branch that is added at the end changes no bytes, and makes the union one of null and a type.
     if (from.length === 1 && to.length === 1 && !isRoot)
       return ['union', [...branches, values.length === 1 ? nullBranch : [to[0]![0], this.#copy(to[0]![1], reader)]]]
     const isRecord = main >= 0 && isGroup(resolved(from[main]![1], writer))
     if (!wasStruct || main < 0 || (isRoot && !isRecord)) return ['union', branches]
-    // In a table, a branch that the reader lacks keeps its field in the struct. So does another type of event at the top level.
-    const staysField = isRecord && (isRoot || reader.queried === undefined)
-    const unresolved = staysField ? [] : [...from.keys()].filter(at => hasValue(from[at]!) && !matches.has(from[at]!))
-    // A table must have a column for each value, so the whole union stays a struct.
-    if (unresolved.length > 0 && reader.queried === undefined) return ['union', branches]
+    // Another type of event at the top level keeps its field.
+    const unresolved = isRoot ? [] : [...from.keys()].filter(at => hasValue(from[at]!) && !matches.has(from[at]!))
     return mergedAs((branch, at) => (matches.has(from[at]!) ? branch[1] : wrapped(branch)), unresolved)
   }
 
-  /** Whether a query names branches of the writer's union, which `read` no longer has. */
-  #namesBranches(field: string | undefined, branches: readonly LayoutField[], read: readonly LayoutField[]): boolean {
-    const members = this.#membersOf(read)
-    return field !== undefined && this.#namesFormer([field], name => branches.some(([own]) => own === name) && !members.has(name))
-  }
-
-  /** Whether a query names the only branch of the writer's union twice, as in `event.Paid.Paid`, or `n.int_struct.int` for a scalar. */
-  #namesWrapped(field: string | undefined, own: string, match: LayoutField): boolean {
-    return field !== undefined && this.#namesFormer([field, own], name => name === match[0] && !this.#membersOf([match]).has(name))
-  }
-
-  /**
-   * Whether a query names a column below `parent` that only release 0.9.0 filled. That release had no other names for such values, so they
-   * stay where its queries expect them. A struct that a query takes whole has all its columns, so these count only if `parent` is the
-   * outermost such struct and has no others.
-   */
-  #namesFormer(parent: readonly string[], isFormer: (name: string) => boolean): boolean {
-    const { queried, paths = [], wholes = [] } = this.#reader
-    if (queried !== 'older') return false
-    const isBelow = (above: readonly string[]): boolean =>
-      above.slice(-parent.length).join() === parent.join() && !above.slice(0, -1).some(name => wholes.includes(name))
-    const named = paths.flatMap(path => path.filter((_, at) => path[at - 1] === parent.at(-1) && isBelow(path.slice(0, at))))
-    return named.some(isFormer) && (!wholes.includes(parent.at(-1)!) || named.every(isFormer))
-  }
-
-  /** The names of the fields that the reader's records among these branches have. */
-  #membersOf(branches: readonly LayoutField[]): Set<string> {
-    const types = branches.map(([, type]) => resolved(type, this.#reader))
-    return new Set(types.flatMap(type => (isGroup(type) ? type[1].map(([name]) => name) : [])))
+  /** As `#union`, in release 0.9.0. Its queries name the columns that result, so this must not change. */
+  #earlierUnion(written: LayoutType, read: LayoutType): LayoutType {
+    const [writer, reader] = [this.#writer, this.#reader]
+    const [from, to] = [branchesOf(written, writer), branchesOf(read, reader).filter(hasValue)]
+    const values = from.filter(hasValue)
+    const isTopLevel = (type: LayoutType, layout: Layout): boolean => type === layout.root && kindOf(resolved(type, layout)) === 'union'
+    const [wasStruct, toStruct] = [values.length > 1 || isTopLevel(written, writer), to.length > 1 || isTopLevel(read, reader)]
+    const matches = !toStruct && values.length === 1 ? new Map([[values[0]!, to[0]]]) : matchEarlier(writer, values, reader, to)
+    const branches = from.map((branch): LayoutField => {
+      const match = matches.get(branch)
+      if (match === undefined) return [branch[0], this.#copy(branch[1], writer)]
+      const type = this.#type(branch[1], match[1])
+      return toStruct && !wasStruct ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
+    })
+    return kindOf(resolved(written, writer)) === 'union' ? ['union', branches] : branches[0]![1]
   }
 
   // ---- Protobuf ---------------------------------------------------------------------------------------------------------------
@@ -277,7 +266,7 @@ function itemOf(type: LayoutType): LayoutType {
   return typeof type === 'object' && type[0] === 'array' ? type[1] : type
 }
 
-function hasRootFields(layout: Layout): boolean {
+export function hasRootFields(layout: Layout): boolean {
   return rootGroupOf(layout) === resolved(layout.root, layout)
 }
 
@@ -287,7 +276,7 @@ function isRootUnion(type: LayoutType, layout: Layout): boolean {
 }
 
 /** Whether a type is a union whose column is a struct with a field for each branch. */
-function isStruct(type: LayoutType, layout: Layout): boolean {
+export function isStruct(type: LayoutType, layout: Layout): boolean {
   return typeof type === 'object' && type[0] === 'union' && (nullBranchOf(type) < 0 || isRootUnion(type, layout))
 }
 

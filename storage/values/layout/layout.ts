@@ -77,10 +77,11 @@ export interface Layout {
   readonly filled?: Readonly<Record<number, readonly FilledField[]>>
   /** Set on the schema of a derived topic's query, and on the layouts resolved against it: how the writer's schema relates to that one. */
   readonly queried?: 'older' | 'newer'
-  /** On the schema of a query: the paths of the nested fields that the query names. */
-  readonly paths?: readonly (readonly string[])[]
-  /** On the schema of a query: the names of the fields whose whole structs it takes. */
-  readonly wholes?: readonly string[]
+  /**
+   * Set on the schema of a query whose plan lacks `mergesUnions`. The unions of older writers then have the form of release 0.9.0. Those of
+   * newer writers are not merged in these fields, which have the keys of `defaults`.
+   */
+  readonly unmerged?: readonly string[]
 }
 
 export interface NamedType {

@@ -27,6 +27,7 @@ import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { messageColumns } from '../../../sql/fields/columns.ts'
 import { defaultWarnings, messagesIn } from '../../../sql/fields/declared-defaults.ts'
+import { unionsOf } from '../../../sql/fields/former-unions.ts'
 import type { Job } from '../../../sql/job.ts'
 import { tableFields } from '../../../sql/child/derive/relations.ts'
 import { records, viewOf } from '../../../sql/views.ts'
@@ -78,13 +79,12 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const typed: TypedSource[] = []
   for (const { topic } of named) typed.push(await typedSource(job, surveys ? sql : null, topic, context))
   const types = await Promise.all(named.map(({ topic }, at) => sourceTypesOf(topic, typed[at]!.schemaIds, context.parts.broker)))
-  const { findings, ...compiled } = await job.derive('compile', {
-    sql,
-    sources: named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, types: types[at]! })),
-  })
+  const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, types: types[at]! }))
+  const { findings, mergesUnions, ...compiled } = await job.derive('compile', { sql, sources: inputs })
+  const unions = await unionsOf(job, { sql, sources: inputs }, { ...compiled, findings }, typed, context.parts.broker.engine.layouts)
   const { starred, inMicroseconds, declared, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
-  const needed: Plan = { v: planFormat, ...compiled, sources }
+  const needed: Plan = { v: planFormat, ...compiled, ...(unions.areMerged && { mergesUnions }), sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
@@ -129,7 +129,7 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
     warnings.push(
       'The query compares the bytes of a recursive or empty part with a text, so the JSON of that part does not match. To compare its JSON, cast the part, as in child::VARCHAR = doc. To compare its bytes, write child = encode(doc).',
     )
-  warnings.push(...formWarnings(plan.unproved!, true))
+  warnings.push(...unions.warnings, ...formWarnings(plan.unproved!, true))
   if (inMicroseconds.length > 0)
     warnings.push(
       `The times in ${inMicroseconds.join(', ')} have microseconds, although the query reads times with nanoseconds. A field keeps these only if the query passes it on unchanged.`,

@@ -137,7 +137,7 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
     ...(castsBytes(statement.applications) && { castsBytes: true as const }),
   }
-  return { ...statement.compiled, isChecked: true, unproved, sources, findings }
+  return { ...statement.compiled, isChecked: true, mergesUnions: true, unproved, sources, findings }
 }
 
 async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewriter, given: readonly QuerySource[]) {
