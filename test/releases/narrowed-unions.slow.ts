@@ -1,11 +1,13 @@
 /** A union of Avro loses a branch. Release 0.9.0 has left the older rows in the columns of the branches, where its queries read them. */
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { apiAt } from '../admin/support.ts'
 import { caughtUp, consumed, send } from '../derive/support.ts'
 import { framed } from '../schemas/columns/support.ts'
 import { record } from '../storage/values/layouts/support.ts'
 import { freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
+import { noDeltaReaders } from '../support/delta-reader.ts'
 import { onlyFor, programOf, releases } from './releases.ts'
 
 const release = releases.find(({ commit }) => commit === '139af8cf')!
@@ -93,6 +95,12 @@ test('a union that has lost a branch', onlyFor(release.commit), async t => {
     const { columnFlaws } = await api().call('GET /topics/:topic/table', { topic: 'events' })
     const fields = columnFlaws.map(flaw => /^some values of "(\w+)" have a different type/.exec(flaw)?.[1])
     assert.deepEqual(fields, ['d', 'm', 'n'])
+  })
+
+  await t.test('SQL still warns after another program has rewritten the files', { skip: noDeltaReaders }, async () => {
+    const program = "import deltalake, sys; deltalake.DeltaTable(sys.argv[1]).optimize.z_order(['offset'])"
+    execFileSync(process.env['BAYOU_PYTHON']!, ['-c', program, `${options.store}/topics/events`])
+    assert.match((await select('d.x')).warning, /"d"."x": 2 rows in "d"."A"."x"/)
   })
 
   await t.test('a new query reads the form that it names', async () => {
