@@ -18,10 +18,10 @@ from concurrent.futures import ThreadPoolExecutor
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 import deltalake
 from cluster_client import ask, call, consumed, post, producer, store
-from schema_changes import VERSIONS, AvroChanges, ProtobufChanges, Unresolved, members_of, shown, types_in
+from schema_changes import VERSIONS, AvroChanges, Proto2Changes, ProtobufChanges, Unresolved, members_of, shown, types_in
 
 first_seed, seeds, size = map(int, sys.argv[4:])
-KINDS = [(AvroChanges, "BACKWARD"), (ProtobufChanges, "BACKWARD"), (AvroChanges, "FORWARD"), (ProtobufChanges, "BACKWARD"), (AvroChanges, "BACKWARD")]
+KINDS = [(AvroChanges, "BACKWARD"), (ProtobufChanges, "BACKWARD"), (AvroChanges, "FORWARD"), (ProtobufChanges, "BACKWARD"), (AvroChanges, "BACKWARD"), (Proto2Changes, "BACKWARD")]
 counts, changes = collections.Counter(), collections.Counter()
 Record = collections.namedtuple("Record", "version parts data")
 

@@ -43,7 +43,7 @@ def is_struct(type):
 
 
 def label_of(type):
-    if type["kind"] in ("record", "enum"):
+    if type["kind"] in ("record", "enum", "fixed"):
         return type["name"]
     return {"date": "int", "timestamp": "long", "decimal": "bytes"}.get(type["kind"], type["kind"])
 
@@ -67,7 +67,7 @@ def shown(type, value, bytes_of=str.encode):
         return [shown(type["item"], item, bytes_of) for item in value]
     if type["kind"] == "map":
         return {key: shown(type["item"], item, bytes_of) for key, item in dict(value).items()}
-    if type["kind"] == "bytes":
+    if type["kind"] in ("bytes", "fixed"):
         return bytes_of(value) if isinstance(value, str) else value
     # SQL returns a DECIMAL as text.
     if type["kind"] == "decimal" or (re.search("int|long|fixed", type["kind"]) and isinstance(value, str)):
@@ -111,6 +111,8 @@ class Changes:
 
     def new_leaf(self, kind):
         type = self.named({"kind": kind, "scale": 2, "unit": 1000})
+        if kind == "fixed":
+            return {**type, "name": f"F{type['id']}"}
         return {**type, "name": f"E{type['id']}", "symbols": {n: f"E{type['id']}_{n}" for n in range(3)}} if kind == "enum" else type
 
     def change_add_field(self, type, _):
@@ -183,6 +185,8 @@ class Changes:
         kind = type["kind"]
         if kind == "enum":
             return self.random.choice(list(type["symbols"].values()))
+        if kind == "fixed":
+            return self.random.choice([b"abc", b"   ", "ü1".encode()])
         if kind == "bytes":
             return super().value({"kind": "string"}).encode()
         # Exact in any floating-point type.
@@ -190,7 +194,7 @@ class Changes:
 
 
 class AvroChanges(Changes, Avro):
-    scalars = Avro.scalars + ["bytes", "enum", "string"]
+    scalars = Avro.scalars + ["bytes", "enum", "string", "fixed"]
     wider = {"int": NUMBERS[1:], "long": NUMBERS[2:], "float": ["double"], "string": ["bytes"], "bytes": ["string"]}
 
     def new_field(self, depth):
@@ -243,7 +247,7 @@ class AvroChanges(Changes, Avro):
 
     def change_add_branch(self, type, field):
         # The values that the library returns must tell the branches apart.
-        family = lambda one: "int" if label_of(one) in NUMBERS else label_of(one).replace("bytes", "string")
+        family = lambda one: "int" if label_of(one) in NUMBERS else "string" if one["kind"] in ("bytes", "fixed") else label_of(one)
         branch = self.new_branch(1)
         return family(branch) not in map(family, values_of(type)) and self.insert(type, field, branch)
 
@@ -306,6 +310,8 @@ class AvroChanges(Changes, Avro):
         if kind == "enum":
             fallback = {"default": type["symbols"][0]} if type.get("has_fallback") else {}
             return {"type": kind, **named, "symbols": list(type["symbols"].values()), **fallback}
+        if kind == "fixed":
+            return {"type": kind, **named, "size": 3}
         if kind == "union":
             return [self.avro(branch, is_marked) for branch in type["branches"]]
         if kind in ("array", "map"):
@@ -344,7 +350,7 @@ class AvroChanges(Changes, Avro):
             return {**known, "name": written["name"], "aliases": [], "fields": fields + filled}
         if "item" in known:
             return {**known, "item": self.reader(known["item"], written["item"], use)}
-        if known["kind"] == "enum":
+        if known["kind"] in ("enum", "fixed"):
             return known if use == "table" and known.get("has_fallback") else written
         is_wider = known["kind"] in NUMBERS and NUMBERS.index(written["kind"]) > NUMBERS.index(known["kind"])
         return written if is_wider and use != "table" else known
@@ -388,7 +394,7 @@ class AvroChanges(Changes, Avro):
             return value.startswith(f"E{branch['id']}_")
         if python in ("int", "float") and sum(one["kind"] in NUMBERS for one in union["branches"]) > 1:
             return kind == ("int" if abs(value) <= 1000 else "long")
-        families = {"int": NUMBERS, "float": NUMBERS, "str": ["string", "bytes"], "bytes": ["string", "bytes"]}
+        families = {"int": NUMBERS, "float": NUMBERS, "str": ["string", "bytes"], "bytes": ["string", "bytes", "fixed"]}
         return kind in families.get(python, [{"bool": "boolean", "list": "array", "datetime": "timestamp"}.get(python, python.lower())])
 
     @staticmethod
@@ -509,16 +515,29 @@ class ProtobufChanges(Changes, Protobuf):
         reader, message = self.parsed_reader(written, known, use)
         return shown(self.versions[known], self.plain(reader, message.FromString(data)))
 
-    @staticmethod
-    def schema(histories, version, _):
+    @classmethod
+    def schema(cls, histories, version, _):
         fields = [line for history in histories for line in history.field_lines(history.versions[version])]
         declared = {}
         # The registry refuses to remove a message, so each keeps its last declaration.
         for history in histories:
             for root in history.versions[: version + 1]:
                 declared.update({name: text for name, text in history.declarations(root).items() if name != root["name"]})
-        return "\n".join(['syntax = "proto3";', "message Root {", "int32 id = 1;", *fields, "}", *declared.values()])
+        return "\n".join([f'syntax = "{cls.syntax}";', "message Root {", "optional " * (cls.syntax == "proto2") + "int32 id = 1;", *fields, "}", *declared.values()])
 
     @staticmethod
     def head(id, _):
         return bytes([0, 8, id & 127 | 128, id >> 7] if id > 127 else [0, 8, id])
+
+
+class Proto2Changes(ProtobufChanges):
+    """Every single field has presence, and lists are not packed. An enum is closed, so it cannot stand for a number."""
+
+    syntax = "proto2"
+    families = [[kind for kind in family if kind != "enum"] for family in ProtobufChanges.families]
+
+    def new_field(self, depth):
+        return {**super().new_field(depth), "optional": True}
+
+    def change_presence(self, type, field):
+        return False

@@ -163,6 +163,7 @@ class Protobuf(History):
     changes = History.changes + ["rename", "rename"]
     wider = {"int": ["long"]}
     schema_type = "PROTOBUF"
+    syntax = "proto3"
     names = {"int": "int32", "long": "int64", "boolean": "bool"}
 
     def added_field(self):
@@ -194,11 +195,11 @@ class Protobuf(History):
         return {name: f"{kind} {name} {{ {' '.join(lines)} }}" for name, (kind, lines) in bodies.items()}
 
     def text(self, version):
-        return "\n".join(['syntax = "proto3";', *self.declarations(self.versions[version]).values()])
+        return "\n".join([f'syntax = "{self.syntax}";', *self.declarations(self.versions[version]).values()])
 
     def compiled(self, root):
         Field = descriptor_pb2.FieldDescriptorProto
-        file = descriptor_pb2.FileDescriptorProto(name="history.proto", syntax="proto3")
+        file = descriptor_pb2.FileDescriptorProto(name="history.proto", syntax=self.syntax)
 
         def typed(type):
             if type["kind"] in ("record", "enum"):
@@ -220,7 +221,7 @@ class Protobuf(History):
                     message.field.add(**named, label=Field.LABEL_REPEATED, **typed(type["item"]))
                 elif "oneof" in field:
                     message.field.add(**named, **typed(type), oneof_index=oneofs_in(record).index(field["oneof"]))
-                elif field["optional"]:
+                elif field["optional"] and self.syntax == "proto3":
                     message.field.add(**named, **typed(type), proto3_optional=True, oneof_index=len(message.oneof_decl))
                     message.oneof_decl.add(name=f"_{field['name']}")
                 else:
