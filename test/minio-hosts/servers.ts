@@ -147,7 +147,7 @@ export class Nginx {
   }
 
   #configure(down: Host | null): void {
-    const site = down === null ? this.#site : this.#site.replace(`server ${down.address} `, '$&down ')
+    const site = down === null ? this.#site : this.#site.replaceAll(`server ${down.address} `, '$&down ')
     const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(kind => `${kind}_temp_path nginx-${kind};`).join(' ')
     const log = `log_format short '$time_iso8601 $status $request_time $upstream_addr $request'; access_log nginx-access.log short;`
     const text = `daemon off; pid nginx.pid; worker_processes 2; events { worker_connections 4096; } http { ${temporary} ${log}\n${site} }`
