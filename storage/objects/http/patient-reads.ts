@@ -27,12 +27,14 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
     other.abort()
     reject(error)
   }
-  const sendCopy = (): void =>
-    void send(copies, original).catch((error: unknown) => {
-      const isWaiting = !copies.signal.aborted && !original.signal.aborted
-      if (isWaiting && error instanceof HttpTimeoutError) sendCopy()
-      else fail(copies, original, error)
-    })
-  send(original, copies, sendCopy).catch((error: unknown) => fail(original, copies, error))
+  let hasCopy = false
+  /** Whether a request has timed out while the other one still waits for its response. */
+  const isOutlasted = (error: unknown): boolean =>
+    hasCopy && !copies.signal.aborted && !original.signal.aborted && error instanceof HttpTimeoutError
+  const sendCopy = (): void => {
+    hasCopy = true
+    send(copies, original).catch((error: unknown) => (isOutlasted(error) ? sendCopy() : fail(copies, original, error)))
+  }
+  send(original, copies, sendCopy).catch((error: unknown) => (isOutlasted(error) ? original.abort() : fail(original, copies, error)))
   return promise
 }

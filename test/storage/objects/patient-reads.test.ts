@@ -37,3 +37,23 @@ for (const [first, name] of ['slow read', 'copy'].entries())
     responses[0].end('b')
     assert.equal(String(Buffer.from((await read).body)), 'ab')
   })
+
+test('a copy goes on when the slow read times out', { timeout: 20_000 }, async t => {
+  const env = new SimulatedEnv(1)
+  const server = createServer()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const host = `127.0.0.1:${server.address().port}`
+  const silence = new SilenceWatch(env.clock)
+  t.mock.method(silence, 'isDead', () => env.clock.monotonic() < 4000)
+  const pool = new HttpPool({ origin: `http://${host}`, clock: env.clock, connectionsMax: 8, patience: new Patience(10_000), silence })
+  t.after(() => (pool.close(), server.close()))
+  const read = readPatiently(pool, { method: 'GET', path: '/', headers: { host }, body: [] })
+  const closed = once((await once(server, 'request'))[1], 'close')
+  const copy = once(server, 'request')
+  await env.run(env.clock.sleep(4000))
+  const response = (await copy)[1]
+  await env.run(env.clock.sleep(6100))
+  await closed
+  response.end('a')
+  assert.equal(String(Buffer.from((await read).body)), 'a')
+})
