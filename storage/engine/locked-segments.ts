@@ -9,7 +9,7 @@
  */
 import type { Env } from '../env.ts'
 import { skipsLevel } from '../journal/cluster-changes.ts'
-import { isLive, skipsOf } from '../journal/cluster-state.ts'
+import { isLive, liveIncarnations, skipsOf } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
 import type { Journal, JournalAppendOutcome } from '../journal/journal.ts'
 import { brokersBelow, raisesTo } from '../journal/levels.ts'
@@ -45,7 +45,7 @@ const CHECK_MS = 500
 /** A write counts as unanswered after this time. */
 const ANSWER_MS = 1500
 const COPIES = 3
-/** A write that has not failed may only be slow, so it gets this long, or the session timeout if that is shorter. */
+/** A write that has not failed may only be slow, so it gets this long, or the session timeout if that is shorter and there are peers. */
 const LATE_WAIT_MS = 9000
 /** The pause if the network has proved fast enough. It is short, because a peer soon fences a broker that is stuck. */
 const RETEST_MS = 2000
@@ -59,6 +59,8 @@ const SKIPS_MAX = 1000
 export class LockedSegments {
   readonly #deps: LockedSegmentsConfig
   #isWatching = false
+  /** After a failed test of a write that was only late, no such write is tested before this monotonic time. */
+  #lateTestMs = -Infinity
 
   constructor(deps: LockedSegmentsConfig) {
     this.#deps = deps
@@ -79,9 +81,11 @@ export class LockedSegments {
     const { env, journal, writer } = this.#deps
     const write = writer.repeatedWrite
     if (write === null || env.clock.monotonic() - write.triedAtMs < ANSWER_MS || !this.#maySkip(journal.state)) return
+    if (!write.hasFailed && env.clock.monotonic() < this.#lateTestMs) return
     if (!(await this.#isLocked(write))) return
     if (!write.hasFailed) {
-      const sessionMs = journal.state.incarnations.get(writer.lane.incarnation)?.session?.timeoutMs ?? Infinity
+      const own = liveIncarnations(journal.state).length > 1 ? journal.state.incarnations.get(writer.lane.incarnation) : undefined
+      const sessionMs = own?.session?.timeoutMs ?? Infinity
       const leftMs = write.triedAtMs + Math.min(LATE_WAIT_MS, sessionMs) - env.clock.monotonic()
       await env.clock.sleep(Math.max(0, leftMs), write.signal)
     }
@@ -93,7 +97,9 @@ export class LockedSegments {
   async #isLocked(write: RepeatedWrite): Promise<boolean> {
     const bytes = bodyBytes(write.body)
     const pause = async (ms: number): Promise<false> => {
-      await this.#deps.env.clock.sleep(Math.min(ms, PAUSE_MS_MAX), write.signal)
+      const { clock } = this.#deps.env
+      if (write.hasFailed) await clock.sleep(Math.min(ms, PAUSE_MS_MAX), write.signal)
+      else this.#lateTestMs = clock.monotonic() + Math.min(ms, PAUSE_MS_MAX)
       return false
     }
     for (const size of [1, ...stepsBefore(bytes), bytes])
@@ -109,13 +115,14 @@ export class LockedSegments {
   }
 
   /** Sends one more copy of the write, since the one in flight may be on a dead connection. An error is an answer too. */
-  async #answers({ key, body, signal }: RepeatedWrite): Promise<boolean> {
-    const isAnswer = (error: unknown): boolean => !(error instanceof StoreError && error.kind === 'timeout')
-    return await this.#succeeds(over =>
-      this.#deps.store
+  async #answers({ key, body, signal, onCopy }: RepeatedWrite): Promise<boolean> {
+    return await this.#succeeds(async over => {
+      const outcome = await this.#deps.store
         .putIfAbsent(key, body, AbortSignal.any([signal, over]))
-        .then(outcome => outcome.kind !== 'unknown' || isAnswer(outcome.cause), isAnswer),
-    )
+        .catch((cause: unknown) => ({ kind: 'unknown' as const, cause }))
+      onCopy(outcome.kind)
+      return outcome.kind !== 'unknown' || !(outcome.cause instanceof StoreError && outcome.cause.kind === 'timeout')
+    })
   }
 
   async #succeeds(request: (signal: AbortSignal) => Promise<boolean>): Promise<boolean> {

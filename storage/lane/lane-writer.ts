@@ -431,18 +431,26 @@ export class LaneWriter {
     segment.objectBytes = objectBytes
     const key = laneSegmentKey(this.lane.brokerId, this.lane.incarnation, segment.seq)
     const isMine = (bytes: Uint8Array): boolean => commitIdOf(bytes) === commitId
-    const late = this.#watchFirstTry(segment, { key, body: chunks, signal, triedAtMs: segment.startedAtMs, hasFailed: false })
+    const copied = Promise.withResolvers<CreateOnceOutcome>()
+    let isCopyLost = false
+    const onCopy: RepeatedWrite['onCopy'] = kind => {
+      isCopyLost ||= kind === 'unknown'
+      if (kind === 'created') copied.resolve({ kind })
+    }
+    const write = { key, body: chunks, signal, onCopy }
+    const late = this.#watchFirstTry(segment, { ...write, triedAtMs: segment.startedAtMs, hasFailed: false })
     const onRetry = ({ delayMs, cause }: CreateOnceRetry): void => {
       late?.cancel()
       if (signal.aborted) return
-      segment.repeated = { key, body: chunks, signal, triedAtMs: this.#env.clock.monotonic() + delayMs, hasFailed: true }
+      segment.repeated = { ...write, triedAtMs: this.#env.clock.monotonic() + delayMs, hasFailed: true }
       this.#trouble(key, cause)
     }
-    const hasCopies = (): boolean => segment.repeated !== null
-    const options = { signal, abortsWrites: true, winnerBytesMax: segmentHeaderBytes, onRetry, hasCopies, resender: this.#resender }
+    const hasLostCopy = (): boolean => isCopyLost
+    const options = { signal, abortsWrites: true, winnerBytesMax: segmentHeaderBytes, onRetry, hasLostCopy, resender: this.#resender }
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
-        const outcome = await createOnce(this.#store, this.#env, key, chunks, isMine, options)
+        const tries = createOnce(this.#store, this.#env, key, chunks, isMine, options)
+        const outcome = await (late === null ? tries : Promise.race([tries, copied.promise]))
         late?.cancel()
         return outcome
       } catch (error) {

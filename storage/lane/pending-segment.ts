@@ -1,4 +1,5 @@
 /** A segment in the memory of the lane's writer, from its first entry until the outcome of its write is known. */
+import type { PutOutcome } from '../objects/object-store.ts'
 import type { LogVersion } from '../types.ts'
 import { controlRowBytes, segmentRowBytes } from './segment.ts'
 import type { PlacedControl } from './segment.ts'
@@ -14,6 +15,8 @@ export interface RepeatedWrite {
   readonly triedAtMs: number
   /** False while the first try is only late. */
   readonly hasFailed: boolean
+  /** To be called with the outcome of each copy that is sent besides the tries; `unknown` if it has failed. */
+  readonly onCopy: (outcome: PutOutcome['kind']) => void
 }
 
 export interface PendingSegment {

@@ -33,8 +33,8 @@ export interface CreateOnceOptions {
   readonly winnerBytesMax?: number
   /** Sends a second copy of a try that is slow. */
   readonly resender?: Resender | undefined
-  /** Whether the caller has sent copies of the write, too. A read alone then proves nothing, because one may have been interrupted. */
-  readonly hasCopies?: () => boolean
+  /** Whether a copy of the write that the caller has sent has failed. A read alone then proves nothing, because it may find a part. */
+  readonly hasLostCopy?: () => boolean
   /** Called before each wait. */
   readonly onRetry?: (retry: CreateOnceRetry) => void
 }
@@ -63,7 +63,7 @@ export async function createOnce(
 ): Promise<CreateOnceOutcome> {
   const read = (): Promise<Uint8Array | null> =>
     options.winnerBytesMax === undefined ? store.get(key) : store.getRange(key, 0, options.winnerBytesMax)
-  const isThere = (): Promise<boolean> => read().then(bytes => bytes !== null && isMine(bytes) && options.hasCopies?.() !== true)
+  const isThere = (): Promise<boolean> => read().then(bytes => bytes !== null && isMine(bytes) && options.hasLostCopy?.() !== true)
   const write = (): Promise<PutOutcome> => store.putIfAbsent(key, body, options.abortsWrites === true ? options.signal : undefined)
   let occupied = false
   for (let attempt = 1; options.signal?.aborted !== true; attempt++) {

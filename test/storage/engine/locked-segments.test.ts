@@ -1,12 +1,15 @@
 /** The store locks keys of the lane for two minutes, as MinIO does after the loss of a host. */
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { MovedError } from '../../../storage/backup/errors.ts'
 import { LaneReader } from '../../../storage/backup/lanes.ts'
+import { StorageEngine } from '../../../storage/engine/engine.ts'
 import { skipsLevel } from '../../../storage/journal/cluster-changes.ts'
 import { decodeCluster, encodeCluster, skipsOf } from '../../../storage/journal/cluster-state.ts'
 import { jsonFields } from '../../../storage/journal/json-fields.ts'
 import { findBatches } from '../../../storage/lane/find-batches.ts'
+import { bodyBytes } from '../../../storage/objects/keys.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { laneSegmentKey } from '../../../storage/paths.ts'
@@ -171,3 +174,80 @@ test('once a late segment is being tested, a read alone does not prove it, since
   }
   await env.run(story())
 })
+
+/** A lone broker on a store that locks keys. `delayOf` returns how long a request is held on its way. */
+function lateScene(name, body, settings = {}) {
+  test(name, async () => {
+    const env = new SimEnv(1)
+    const store = new MemoryStore({ clock: env.clock })
+    const faults = { delayOf: (_operation, _key) => 0 }
+    const gate = (operation, key) => env.clock.sleep(5 + faults.delayOf(operation, key))
+    const options = { lane: { ...engineOptions.lane, resendShare: 0.02, segmentBytesMax: 2_000_000, bufferBytesMax: 10_000_000 } }
+    const story = async () => {
+      const broker = await TestBroker.start(env, store, { flushIntervalMs: 300_000, options, gate, locksKeys: () => true, ...settings })
+      const topic = await broker.createTopic('orders')
+      await broker.produce(topic, ['first'])
+      const key = laneSegmentKey(1, broker.engine.incarnation, broker.engine.committedSeq)
+      const produce = async () => {
+        const beganMs = env.nowMs
+        assert.equal(await broker.produce(topic, ['record']), 'durable')
+        return env.nowMs - beganMs
+      }
+      await body({ env, store, faults, broker, key, produce })
+    }
+    await env.run(story())
+  })
+}
+
+lateScene('a copy that creates a late segment acknowledges it, without a slow read', async ({ env, faults, broker, key, produce }) => {
+  const endMs = env.nowMs + 2000
+  faults.delayOf = (operation, asked) => (asked !== key ? 0 : operation !== 'putIfAbsent' ? 30_000 : env.nowMs < endMs ? 5000 : 0)
+  assert.ok((await produce()) < 5000)
+  assert.deepEqual(broker.warnings, [])
+})
+
+lateScene('a read proves a late segment if no copy has failed', async ({ env, store, faults, key, produce }) => {
+  const putIfAbsent = store.putIfAbsent.bind(store)
+  store.putIfAbsent = async (asked, body) => {
+    const outcome = await putIfAbsent(asked, body)
+    if (asked === key && outcome.kind === 'created') await env.clock.sleep(9000)
+    return outcome
+  }
+  faults.delayOf = operation => (operation === 'getRange' ? 2000 : 0)
+  assert.ok((await produce()) < 3500)
+})
+
+lateScene(
+  'after a failed trial write, the next late segments get none',
+  async ({ env, store, broker }) => {
+    const topic = await broker.createTopic('large')
+    const produce = async () => assert.equal(await broker.produce(topic, [randomBytes(400_000).toString('hex')]), 'durable')
+    // These show that the uplink carries this size.
+    for (let i = 0; i < 10; i++) await produce()
+    const trials = []
+    for (const name of ['put', 'putIfAbsent']) {
+      const write = store[name].bind(store)
+      store[name] = async (key, body) => {
+        if (key.includes('trial')) trials.push(key)
+        await env.clock.sleep(bodyBytes(body) > 600_000 ? 5000 : 0)
+        return await write(key, body)
+      }
+    }
+    await produce()
+    const first = trials.length
+    await produce()
+    assert.ok(first > 0 && trials.length === first, `${first}, then ${trials.length}`)
+  },
+  { maxMessageBytes: 2_000_000 },
+)
+
+lateScene(
+  'a short session does not hasten the skip of a broker without peers',
+  async ({ env, faults, broker, key, produce }) => {
+    const endMs = env.nowMs + 8500
+    faults.delayOf = (_operation, asked) => (asked === key ? Math.max(0, endMs - env.nowMs) : 0)
+    await produce()
+    assert.deepEqual(skipsOf(broker.journal.state, broker.engine.lane), [])
+  },
+  { start: deps => StorageEngine.start({ ...deps, registration: { endpoints: [], session: { intervalMs: 1000, timeoutMs: 6000 } } }, {}) },
+)
