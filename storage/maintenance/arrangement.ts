@@ -4,7 +4,6 @@ import { weightOf } from '../delta/file-weight.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import type { TableFile } from '../delta/snapshot.ts'
 import { NotMergeableError } from '../parquet/errors.ts'
-import { damageOf } from './rewriter/damaged-files.ts'
 import type { RewriteStep, JobSteps } from './rewriter/step.ts'
 import { isFit } from './rewriter/unfit-files.ts'
 import type { RewrittenShard } from './rewriting.ts'
@@ -64,8 +63,7 @@ export async function* separate(shard: RewrittenShard, files: readonly TableFile
 export async function* splitByShard(shard: RewrittenShard): JobSteps<TableFile[]> {
   const { table } = shard
   const replaced: TableFile[] = []
-  const isSpanning = (file: TableFile): boolean =>
-    isMergeable(file) && partOf(shard, file) === 'some' && isFit(shard, file, 'all') && damageOf(table, file) === undefined
+  const isSpanning = (file: TableFile): boolean => isMergeable(file) && partOf(shard, file) === 'some' && isFit(shard, file, 'all')
   for (const file of table.snapshot.smallSharedFiles().filter(isSpanning)) {
     // Another shard may already have split this file.
     await table.catchUp(0)

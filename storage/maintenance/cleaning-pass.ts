@@ -13,6 +13,7 @@
 import type { TxnStep } from '../delta/change.ts'
 import { weightOf } from '../delta/file-weight.ts'
 import type { TableFile } from '../delta/snapshot.ts'
+import type { DeltaTable } from '../delta/table.ts'
 import { isTooLarge } from '../objects/object-store.ts'
 import type { ParquetInput } from '../parquet/byte-source.ts'
 import { KeyOffsets } from '../parquet/key-offsets.ts'
@@ -21,7 +22,7 @@ import type { Offset } from '../types.ts'
 import { droppableTombstones } from './cleanable.ts'
 import type { CleaningPlan } from './cleanable.ts'
 import type { MaintainedLog } from './job.ts'
-import { namingDamage } from './rewriter/damaged-files.ts'
+import { damageOf, namingDamage } from './rewriter/damaged-files.ts'
 import { pause } from './rewriter/step.ts'
 import type { JobSteps } from './rewriter/step.ts'
 import { isFit } from './rewriter/unfit-files.ts'
@@ -37,7 +38,7 @@ export interface PassDependencies extends RewritingDependencies {
   readonly parquet: Pick<ParquetCodec, 'collectKeys' | 'countSuperseded' | 'verify'>
   readonly options: { readonly keyBytesMax: number }
   readonly budget?: Pick<MaintenanceBudget, 'mergedBytes'>
-  /** Called once for each partition of a file that cannot be rewritten. */
+  /** Called once for each partition of a file that cannot be rewritten, unless it is damaged. */
   readonly skipped?: (file: TableFile) => void
 }
 
@@ -59,11 +60,17 @@ export interface KeyCompactionResult {
 /** Bytes of small files that a pass keeps between its steps, so that each is fetched once. */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024
 
+/** Files that a pass could not rewrite, with the offset at which that pass ended, and the damaged files that it did not read. */
+const skips = new WeakMap<TableFile, { readonly endOffset: Offset; readonly damaged: readonly TableFile[] }>()
+
 /**
- * Files that a pass could not rewrite, with the offset at which that pass ended. While such a file is in the table, the next pass continues
- * there. Once it is replaced, or after a restart, compaction begins at the clean offset again.
+ * Returns the offset at which the next pass continues while a skipped file is in the table. Once the file is replaced, a damaged file is
+ * restored or removed, or after a restart, compaction begins at the clean offset again.
  */
-export const skippedUpTo = new WeakMap<TableFile, Offset>()
+export function skippedUpTo(table: DeltaTable, file: TableFile): Offset | undefined {
+  const skip = skips.get(file)
+  return skip?.damaged.every(one => damageOf(table, one) !== undefined) === true ? skip.endOffset : undefined
+}
 
 /** Returns the maximum memory that a pass over these files holds between its steps. */
 export function passBytesOf(files: readonly TableFile[], keyBytesMax: number): number {
@@ -97,6 +104,10 @@ export class CleaningPass {
   readonly #keys: KeyOffsets
   readonly #kept = new Map<TableFile, Uint8Array>()
   readonly #skipped: TableFile[] = []
+  /** The files of the plan that were damaged when the pass began. Their keys are not collected. */
+  readonly #damaged: readonly TableFile[]
+  /** These, and the files that earlier passes have skipped. */
+  readonly #passedOver: ReadonlySet<TableFile>
   #keptBytes = 0
   readonly #appId: string
   /** Version of the `txn` action (the clean offset) when the pass began. */
@@ -119,6 +130,8 @@ export class CleaningPass {
     this.#appId = appId
     this.#txn = shard.table.snapshot.txn(this.#appId) ?? null
     this.#present = new Set(plan.files)
+    this.#damaged = plan.files.filter(file => damageOf(shard.table, file) !== undefined)
+    this.#passedOver = new Set([...this.#damaged, ...plan.files.filter(file => skippedUpTo(shard.table, file) !== undefined)])
     this.#checkedAt = shard.table.filesRemovedAt
     this.#end = plan.endOffset
     const rows = this.#dirtyFiles().reduce((sum, file) => sum + (file.records ?? Infinity), 0)
@@ -150,9 +163,10 @@ export class CleaningPass {
       }
     }
     if (groups.length === 0) yield { txns: this.#txns() }
+    const damaged = this.#skipped.filter(file => this.#damaged.includes(file) || damageOf(this.#shard.table, file) !== undefined)
     for (const file of this.#skipped) {
-      if (!skippedUpTo.has(file)) this.#deps.skipped?.(file)
-      skippedUpTo.set(file, this.#end)
+      if (!this.#passedOver.has(file) && !damaged.includes(file)) this.#deps.skipped?.(file)
+      skips.set(file, { endOffset: this.#end, damaged })
     }
   }
 
@@ -189,7 +203,7 @@ export class CleaningPass {
   }
 
   #dirtyFiles(): TableFile[] {
-    return this.#plan.files.filter(file => !this.#isClean(file))
+    return this.#plan.files.filter(file => !this.#isClean(file) && !this.#damaged.includes(file))
   }
 
   /**
@@ -242,7 +256,7 @@ export class CleaningPass {
 
   /** Returns null for a file that must not be rewritten because something would be lost. */
   async #inspect(file: TableFile): Promise<Found | null> {
-    if (file.isShared || skippedUpTo.has(file) || !isFit(this.#shard, file, 'latest')) return null
+    if (file.isShared || this.#passedOver.has(file) || !isFit(this.#shard, file, 'latest')) return null
     const clean = this.#isClean(file)
     const { logStartOffset, fromOffset, newestOffset } = this.#plan
     const tombstones = clean ? droppableTombstones(file, newestOffset) : file.nullValues

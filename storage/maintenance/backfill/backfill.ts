@@ -43,6 +43,7 @@ import type { CandidateType } from '../../values/auto/candidate-types.ts'
 import { isAuto } from '../../values/value-formats.ts'
 import type { MaintainedShard, MaintenanceDependencies } from '../job.ts'
 import { forADay, tell } from '../notices.ts'
+import { damagesOf } from '../rewriter/damaged-files.ts'
 import { rewrite } from '../rewriter/rewriter.ts'
 import type { RewriteStep, Staged } from '../rewriter/step.ts'
 import { discard } from '../rewriter/successors.ts'
@@ -83,8 +84,8 @@ export class Backfill {
   #swap: Swap | null = null
   #catchUps = 0
   #done = { files: 0, bytes: 0 }
-  /** Of the damaged files that the current call of `advance` has met. */
-  #damages: DamagedFileError[] = []
+  /** Whether the last call of `advance` may have passed over a damaged file. */
+  #hasMetDamage = false
 
   constructor(shard: MaintainedShard, deps: MaintenanceDependencies) {
     this.#shard = shard
@@ -102,7 +103,7 @@ export class Backfill {
 
   /** Whether something may have changed although the topic has not been flushed. */
   get isDue(): boolean {
-    return this.state !== 'done' || this.#plans.isDue
+    return this.state !== 'done' || this.#hasMetDamage || this.#plans.isDue
   }
 
   /** Whether so little work is left that a reader would wait for it. */
@@ -110,7 +111,7 @@ export class Backfill {
     return this.bytesLeft <= READER_BYTES_MAX
   }
 
-  /** Does a limited part of the work. The table must be loaded. Throws StoreError, DeltaError and DamagedFileError. */
+  /** Does a limited part of the work. The table must be loaded. Throws StoreError and DeltaError. */
   advance(): Promise<AdvanceResult | null> {
     return this.#serial.run(() => this.#advance(Infinity))
   }
@@ -137,7 +138,7 @@ export class Backfill {
   async #advance(leftBytesMax: number): Promise<AdvanceResult | null> {
     this.state = 'later'
     this.#done = { files: 0, bytes: 0 }
-    this.#damages = []
+    this.#hasMetDamage = damagesOf(this.#shard.table).length > 0
     try {
       this.state = await this.#step(leftBytesMax)
     } catch (error) {
@@ -149,10 +150,6 @@ export class Backfill {
     }
     await this.#yieldIfLarge()
     this.#measure()
-    if (this.#done.files === 0 && this.#damages.length > 0) {
-      this.state = 'later'
-      throw this.#damages[0]!
-    }
     return this.#done.files === 0 ? null : this.#done
   }
 
@@ -433,18 +430,13 @@ export class Backfill {
       try {
         await work(file)
       } catch (error) {
-        if (error instanceof DamagedFileError) {
-          // The other files come first.
-          this.#damages.push(error)
-          continue
-        }
-        if (!isLasting(error)) throw error
+        if (!isLasting(error) && !(error instanceof DamagedFileError)) throw error
         hasUnfit = true
       }
       done.files++
       done.bytes += file.objectBytes
     }
-    return !hasUnfit && this.#damages.length === 0
+    return !hasUnfit
   }
 
   async #announce(typing: Typing, news: Partial<PendingSwap>): Promise<void> {

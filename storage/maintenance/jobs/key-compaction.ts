@@ -13,7 +13,6 @@ import { dataFileKey } from '../../delta/snapshot.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import type { DeltaTable } from '../../delta/table.ts'
 import type { RetentionRule } from '../../retention-rule.ts'
-import { DamagedFileError } from '../../parquet/errors.ts'
 import type { ParquetCodec } from '../../parquet/parquet-codec.ts'
 import type { TopicLogConfig } from '../../partition/types.ts'
 import { isOwnDataFile } from '../../paths.ts'
@@ -120,7 +119,8 @@ async function* round(shard: CompactedShard, deps: KeyCompactionDependencies): J
   const due = dueTombstones(shard, awaited, clock.now())
   let clearance = noClearance
   try {
-    clearance = yield* clearTombstones(shard, due, deps)
+    const intact = due.filter(file => damageOf(table, file) === undefined)
+    clearance = yield* clearTombstones(shard, intact, deps)
   } catch (error) {
     failures.push(error)
   }
@@ -130,11 +130,7 @@ async function* round(shard: CompactedShard, deps: KeyCompactionDependencies): J
   const first = nextLogs.get(table) ?? 0
   nextLogs.delete(table)
   for (const log of [...logs.slice(first), ...logs.slice(0, first)]) {
-    const files = planOf(shard, log, view, clock.now())?.files
-    if (files === undefined) continue
-    // A round reads a damaged file once, and not for each partition that shares it.
-    const hasMetDamage = failures.some(error => error instanceof DamagedFileError)
-    if (hasMetDamage && files.some(file => file.isShared && damageOf(table, file) !== undefined)) continue
+    if (planOf(shard, log, view, clock.now()) === null) continue
     if (clock.monotonic() > endMs) {
       nextLogs.set(table, logs.indexOf(log))
       if (failures.length === 0) deps.interrupted?.()
@@ -217,7 +213,7 @@ function planOf(shard: CompactedShard, log: CompactedLog, { awaited, withTombsto
   const { logStartOffset, flushedOffset } = log
   const cleanOffset = table.snapshot.txn(appIdOf(shard, log)) ?? 0
   const files = table.snapshot.files(log.partition)
-  const cleanedOffset = files.reduce((end, file) => Math.max(end, skippedUpTo.get(file) ?? 0), cleanOffset)
+  const cleanedOffset = files.reduce((end, file) => Math.max(end, skippedUpTo(table, file) ?? 0), cleanOffset)
   const config = cleanedOffset > cleanOffset || !withTombstones ? { ...compaction, deleteRetentionMs: Infinity } : compaction
   const plan = planCleaning(
     { files, cleanedOffset, logStartOffset, flushedOffset, awaitedOffset: awaited(log.partition) },

@@ -18,11 +18,15 @@ import type { RetentionConfig } from '../../partition/types.ts'
 import type { Offset } from '../../types.ts'
 import { awaitedRows } from '../awaited-rows.ts'
 import type { MaintainedShard, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
+import { damageOf, damagesOf } from '../rewriter/damaged-files.ts'
 import { pause } from '../rewriter/step.ts'
 import type { Rewrite, JobSteps } from '../rewriter/step.ts'
 import { isFit } from '../rewriter/unfit-files.ts'
 import { owns } from '../shard-files.ts'
 import { locateRows } from './locate-rows.ts'
+
+/** Damaged files whose rows below the log start could not be taken out. */
+const failedOn = new WeakSet<TableFile>()
 
 export const deletionJob: MaintenanceJob = {
   name: 'deletion',
@@ -35,16 +39,21 @@ export const deletionJob: MaintenanceJob = {
     // when they are flushed.
     table.isTrimDue = table.shard.logs.some(log => log.flushedOffset < log.logStartOffset)
     try {
+      const wasWaiting = awaitsRestore(table.shard)
       const done = yield* deleteBelowLogStarts(table.shard, deps)
-      table.setBehind(deletionJob, false)
+      table.setBehind(deletionJob, wasWaiting || awaitsRestore(table.shard))
       return done
     } catch (error) {
       table.setBehind(deletionJob, true)
-      // A damaged file is read again once a minute, and not after each commit.
-      if (!(error instanceof DamagedFileError)) table.isTrimDue = true
+      table.isTrimDue = true
       throw error
     }
   },
+}
+
+/** Whether deletions pass over a file that is still damaged. */
+function awaitsRestore({ table }: MaintainedShard): boolean {
+  return damagesOf(table).some(({ path }) => failedOn.has(table.snapshot.file(path)!))
 }
 
 /** Limits of the files that are rewritten for one commit, roughly: their successors are in memory until then. */
@@ -127,10 +136,14 @@ async function* carryOut(
 ): JobSteps<CommitOutcome | null> {
   const message = 'rows below the log start cannot be taken out of a file; they stay in the table until all its rows are deleted'
   const damages: DamagedFileError[] = []
-  const unfit = ({ path }: TableFile, err: Error): void => {
-    if (err instanceof DamagedFileError) return void damages.push(err)
-    observer.warn(shard.name, message, { path, err })
-    shard.table.noteIncident(message, { path, err })
+  const unfit = (file: TableFile, err: Error): void => {
+    if (err instanceof DamagedFileError) {
+      failedOn.add(file)
+      damages.push(err)
+      return
+    }
+    observer.warn(shard.name, message, { path: file.path, err })
+    shard.table.noteIncident(message, { path: file.path, err })
   }
   for (let at = 0, removed = whole; at < cut.length || removed.length > 0; removed = []) {
     const rewrites: Rewrite[] = []
@@ -153,6 +166,8 @@ function filesBelowLogStarts(shard: MaintainedShard, logStarts: LogStarts, nowMs
   const keptFromMs = historyFromMs(shard.config, nowMs)
   const hasHistory = keptFromMs !== Infinity
   const isHistory = hasHistory ? historyTest(snapshot, keptFromMs) : () => false
+  const mayCut = (file: TableFile): boolean =>
+    !hasHistory && isFit(shard, file, 'from') && !(failedOn.has(file) && damageOf(shard.table, file) !== undefined)
   const shared = new Set<TableFile>()
   for (const [partition, logStartOffset] of logStarts) {
     if (logStartOffset === 0) continue
@@ -163,7 +178,7 @@ function filesBelowLogStarts(shard: MaintainedShard, logStarts: LogStarts, nowMs
       if (file.isShared || (file.nullOffsets ?? 0) > 0) continue
       if (isHistory(file)) continue
       if (file.last < logStartOffset) whole.push(file)
-      else if (!hasHistory && isFit(shard, file, 'from')) cut.push(file)
+      else if (mayCut(file)) cut.push(file)
     }
   }
   const published = new Map<string, TxnStep>()
@@ -175,7 +190,7 @@ function filesBelowLogStarts(shard: MaintainedShard, logStarts: LogStarts, nowMs
     const isBelow = ({ partition, last }: TableFile): boolean =>
       last < ((owns(shard, partition!) ? logStarts.get(partition!) : snapshot.txn(logStartAppId(shard.topicId, partition!))) ?? 0)
     if (slices.every(isBelow)) whole.push(file)
-    else if (!hasHistory && isFit(shard, file, 'from') && !expiresSoon(file, below, shard.config.retention, nowMs)) cut.push(file)
+    else if (mayCut(file) && !expiresSoon(file, below, shard.config.retention, nowMs)) cut.push(file)
     else if (own.every(isBelow)) {
       for (const { partition, last } of own) {
         const appId = logStartAppId(shard.topicId, partition!)

@@ -10,13 +10,14 @@ import { isLasting } from '../../delta/locate-files.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import { typingOf } from '../../delta/typing.ts'
 import { valueFieldsOf } from '../../delta/value-columns.ts'
+import { DamagedFileError } from '../../parquet/errors.ts'
 import type { MapLeaf } from '../../parquet/map-leaves.ts'
 import { isRepeatedStep, mapStep } from '../../values/repeats.ts'
 import type { ColumnPath, ValueField } from '../../values/value-fields.ts'
 import { passLimits } from '../job.ts'
 import type { MaintainedTable, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
 import { tell } from '../notices.ts'
-import { namingDamage } from '../rewriter/damaged-files.ts'
+import { damageOf, namingDamage } from '../rewriter/damaged-files.ts'
 import { nothingDone, pause } from '../rewriter/step.ts'
 import type { StepOutcome, JobSteps } from '../rewriter/step.ts'
 import { rangesOf } from '../rewriting.ts'
@@ -34,7 +35,7 @@ export const mapFieldsJob: MaintenanceJob = {
   isDue(table, occasion) {
     const { shard } = table
     if (!isUnchecked(shard)) return false
-    // `passes` still has the entry of a job that has failed, so such a job is not repeated after each commit.
+    // `passes` still has the entry of a job that has failed or passed over a damaged file, so such a job is not repeated after each commit.
     return occasion !== 'commit' || passes.get(table)?.leaves !== leavesOf(shard).length
   },
   async *steps(table, deps) {
@@ -42,15 +43,19 @@ export const mapFieldsJob: MaintenanceJob = {
     const leaves = leavesOf(shard)
     if (passes.get(table)?.leaves !== leaves.length) passes.set(table, { leaves: leaves.length, checked: new Set() })
     const { checked } = passes.get(table)!
+    for (const key of checked) if (shard.table.snapshot.fileByKey(key) === undefined) checked.delete(key)
+    const isDamaged = (file: TableFile): boolean => damageOf(shard.table, file) !== undefined
     const done = { checked: 0, files: 0, bytes: 0 }
     const files = Array.from(shard.table.snapshot.allFiles()).filter(file => !checked.has(file.key) && isOfShard(shard, file))
     for (const file of files) {
+      if (isDamaged(file)) continue
       if (done.bytes >= passLimits.bytes || done.checked >= passLimits.files) {
         table.requestPass()
         return done
       }
       if (shard.scope.isClosed || !shard.table.snapshot.hasFile(file.path)) return null
       const outcome = yield* complete(shard, file, leaves, deps)
+      if (outcome === null) continue
       if (!outcome.isDone) return null
       if (outcome.files > 0) {
         done.files++
@@ -60,6 +65,12 @@ export const mapFieldsJob: MaintenanceJob = {
       done.checked++
     }
     if (shard.scope.isClosed) return null
+    const damaged = files.find(file => !checked.has(file.key))
+    if (damaged !== undefined) {
+      const text = `the damaged file ${damaged.path} may lack a new map field, ${BREAKS}; restore or remove it`
+      tell(shard.table, 'maps', { severity: 'warning', text }, () => isUnchecked(shard) && isDamaged(damaged))
+      return done.files === 0 ? null : done
+    }
     const step = { appId: appIdOf(shard), from: shard.table.snapshot.txn(appIdOf(shard)) ?? null, to: leaves.length }
     if (!(yield { txns: [step] }).isDone) return null
     passes.delete(table)
@@ -93,13 +104,13 @@ function leavesBelow(fields: readonly ValueField[], parent: ColumnPath, isInStru
   })
 }
 
-/** Rewrites a file with all leaves of its maps, unless it has them already or cannot be rewritten. */
+/** Rewrites a file with all leaves of its maps, unless it has them already or cannot be rewritten. Returns null if it is damaged. */
 async function* complete(
   shard: RewrittenShard,
   file: TableFile,
   mapLeaves: readonly MapLeaf[],
   deps: MaintenanceDependencies,
-): JobSteps<StepOutcome> {
+): JobSteps<StepOutcome | null> {
   try {
     const lacksLeaves = deps.parquet.lacksLeaves({ file: rangesOf(shard.table, file, deps.store), mapLeaves })
     if (!(await namingDamage(shard, [file], deps, lacksLeaves))) return yield pause
@@ -107,8 +118,9 @@ async function* complete(
     tell(shard.table, 'maps', { severity: 'info', text }, () => isUnchecked(shard))
     return yield { rewrites: [{ files: [file], rows: { kind: 'completed', mapLeaves } }] }
   } catch (err) {
-    if (!isLasting(err)) throw err
+    if (!isLasting(err) && !(err instanceof DamagedFileError)) throw err
     deps.observer.warn(shard.name, 'a file cannot get the new fields of a map; queries of delta-rs may fail', { path: file.path, err })
+    if (err instanceof DamagedFileError) return null
     const text = `a new map field cannot be added to the file ${file.path}, ${BREAKS}; rewrite it with Spark, or use another reader`
     tell(shard.table, 'map of a file', { severity: 'warning', text }, () => shard.table.snapshot.hasFile(file.path))
     return nothingDone

@@ -12,6 +12,7 @@ import { isLasting } from '../../delta/locate-files.ts'
 import { addOf } from '../../delta/lost-log.ts'
 import { rowsIn } from '../../delta/snapshot.ts'
 import type { RepeatingCommit, SnapshotView, TableFile } from '../../delta/snapshot.ts'
+import { DamagedFileError } from '../../parquet/errors.ts'
 import type { MaintenanceJob } from '../job.ts'
 import { damageOf } from '../rewriter/damaged-files.ts'
 import type { JobSteps } from '../rewriter/step.ts'
@@ -90,6 +91,7 @@ async function* mergeCopies(shard: RewrittenShard, commit: RepeatingCommit, loca
   try {
     return (yield { rewrites: [{ files, rows: { kind: 'distinct', repeated } }], isRepair: true }).isDone
   } catch (error) {
+    if (error instanceof DamagedFileError) throw refusal(error.message)
     if (!isLasting(error)) throw error
     failures.set(added[0]!, (error as Error).message)
     throw refusal((error as Error).message)

@@ -3,7 +3,7 @@
  * null, and DuckDB and Polars believe it. Consumers are not affected.
  *
  * Each such file of a table with structs is merged by itself, oldest first, and replaced only if that has changed a level. A `txn` action
- * keeps the modification time up to which the files of a shard are checked, so that each is read once.
+ * keeps the modification time up to which the files of a shard are checked, so that each is read once. It stays below a damaged file.
  */
 import { levelsAppId } from '../../delta/app-ids.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
@@ -18,18 +18,21 @@ import type { JobSteps } from '../rewriter/step.ts'
 import type { RewrittenShard } from '../rewriting.ts'
 import { isOfShard } from '../shard-files.ts'
 
+/** Files that were checked, although the `txn` action may not cover them yet. */
+const checked = new WeakSet<TableFile>()
+
 export const misleveledFilesJob: MaintenanceJob = {
   name: 'repair of levels',
   isDue: ({ shard, commits }, occasion) =>
     occasion === 'pass' || (occasion === 'commit' && commits === null && uncheckedFiles(shard).length > 0),
   async *steps(table, deps) {
     const done = yield* repairLevels(table.shard, deps)
-    if (done !== null && uncheckedFiles(table.shard).length > 0) table.requestPass()
+    if (done !== null && uncheckedFiles(table.shard).some(file => isCheckable(table.shard, file))) table.requestPass()
     return done
   },
 }
 
-/** The files of the shard that are still to be checked, oldest first. The table must have been loaded. */
+/** The files of the shard that the `txn` action does not cover, oldest first. The table must have been loaded. */
 export function uncheckedFiles(shard: RewrittenShard): TableFile[] {
   const { snapshot } = shard.table
   if (valueFieldsOf(snapshot.metadata).every(({ type }) => typeof type === 'string')) return []
@@ -37,6 +40,10 @@ export function uncheckedFiles(shard: RewrittenShard): TableFile[] {
   return Array.from(snapshot.allFiles())
     .filter(file => file.hasUncheckedLevels && file.modifiedMs > checkedMs && isOwnDataFile(file.key) && isOfShard(shard, file))
     .sort((a, b) => a.modifiedMs - b.modifiedMs)
+}
+
+function isCheckable({ table }: RewrittenShard, file: TableFile): boolean {
+  return !checked.has(file) && damageOf(table, file) === undefined
 }
 
 /**
@@ -49,27 +56,27 @@ async function* repairLevels(
 ): JobSteps<{ readonly checked: number; readonly files: number } | null> {
   const done = { checked: 0, files: 0 }
   let bytes = 0
-  let checkedMs = -1
   const message = 'a file of an earlier release cannot be checked; DuckDB and Polars may read NULL for some of its structs'
-  const unfit = ({ path }: TableFile, err: Error): void => {
-    if (err instanceof DamagedFileError) throw err
-    deps.observer.warn(shard.name, message, { path, err })
-  }
-  for (const file of uncheckedFiles(shard)) {
-    const isAtLimit = bytes >= passLimits.bytes || done.checked >= passLimits.files
-    // Progress is recorded before a file that is likely to fail, so that each attempt reads only that file.
-    const mayFail = done.checked > 0 && damageOf(shard.table, file) !== undefined
-    if ((isAtLimit || mayFail) && file.modifiedMs > checkedMs) break
+  const files = uncheckedFiles(shard)
+  for (const file of files.filter(one => isCheckable(shard, one))) {
+    if (bytes >= passLimits.bytes || done.checked >= passLimits.files) break
+    let isDamaged = false
+    const unfit = ({ path }: TableFile, err: Error): void => {
+      isDamaged = err instanceof DamagedFileError
+      deps.observer.warn(shard.name, message, { path, err })
+    }
     const outcome = yield { rewrites: [{ files: [file], rows: { kind: 'all' }, isNeeded: hasOtherLevels }], unfit }
-    if (!outcome.isDone) return null
+    if (!outcome.isDone || shard.scope.isClosed) return null
+    if (!isDamaged) checked.add(file)
     done.files += outcome.files
     done.checked++
     bytes += file.objectBytes
-    checkedMs = file.modifiedMs
   }
-  if (done.checked === 0 || shard.scope.isClosed) return null
-  const step = { appId: appIdOf(shard), from: shard.table.snapshot.txn(appIdOf(shard)) ?? null, to: checkedMs }
-  return (yield { txns: [step] }).isDone ? done : null
+  const uncheckedMs = files.find(file => !checked.has(file))?.modifiedMs ?? Infinity
+  const to = files.findLast(file => file.modifiedMs < uncheckedMs)?.modifiedMs
+  const from = shard.table.snapshot.txn(appIdOf(shard)) ?? null
+  if (to !== undefined && !(yield { txns: [{ appId: appIdOf(shard), from, to }] }).isDone) return null
+  return done.checked === 0 ? null : done
 }
 
 function appIdOf({ topicId, partitions }: RewrittenShard): string {

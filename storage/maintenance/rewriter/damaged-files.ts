@@ -1,6 +1,8 @@
 /**
- * Finds out which file has made a job fail, with the check of `bayou doctor --verify` (ADR 217). The table's status names that file, and
- * merges leave it out, until it is restored or has left the table. All other jobs fail on it and are repeated.
+ * Finds out which file has made a job fail, with the check of `bayou doctor --verify` (ADR 217). The table's status names that file
+ * until it is restored or has left the table.
+ *
+ * The rule for all jobs: a job passes over a file for which `damageOf` is set, asks that anew each time, and does not count itself complete.
  */
 import { isLasting } from '../../delta/locate-files.ts'
 import { dataFileKey } from '../../delta/snapshot.ts'
@@ -35,9 +37,10 @@ export function damagesOf(table: DeltaTable): Damage[] {
   return [...(damages.get(table)?.values() ?? [])].filter(({ path }) => table.snapshot.hasFile(path))
 }
 
-/** Names the file and the remedy; undefined unless the file is known to be damaged. */
+/** Names the file and the remedy; undefined unless the file is known to be damaged and is still in the table. */
 export function damageOf(table: DeltaTable, { path }: TableFile): string | undefined {
-  return damages.get(table)?.get(path)?.error.message
+  const damage = damages.get(table)?.get(path)
+  return damage !== undefined && table.snapshot.hasFile(path) ? damage.error.message : undefined
 }
 
 /** Returns what to throw after work on `files` has failed: a DamagedFileError if one of them is damaged, and otherwise `error`. */

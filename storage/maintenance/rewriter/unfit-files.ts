@@ -10,6 +10,7 @@ import { isOwnDataFile } from '../../paths.ts'
 import type { Offset } from '../../types.ts'
 import { sourceIdOf } from '../rewriting.ts'
 import type { RewrittenShard } from '../rewriting.ts'
+import { damageOf } from './damaged-files.ts'
 import type { SurvivingRows } from './step.ts'
 
 /** Failure reasons by file id and kind of rewrite: a file that cannot be backfilled may still be merged. */
@@ -23,9 +24,11 @@ export function rememberUnfit(table: DeltaTable, file: TableFile, kind: Survivin
   known.set(sourceIdOf(file), { path: file.path, reasons: reasons.set(kind, reason) })
 }
 
-/** Returns why this kind of rewrite failed for the file before; undefined if it did not. */
+/** Returns why this kind of rewrite failed for the file before, or the file's damage, which may pass; undefined if neither applies. */
 export function failureOf(table: DeltaTable, file: TableFile, kind: SurvivingRows['kind']): string | undefined {
-  return failures.get(table)?.get(sourceIdOf(file))?.reasons.get(kind)
+  // A deletion makes one attempt of its own, because the damage may be in the rows that it deletes.
+  const damage = kind === 'from' ? undefined : damageOf(table, file)
+  return damage ?? failures.get(table)?.get(sourceIdOf(file))?.reasons.get(kind)
 }
 
 /**

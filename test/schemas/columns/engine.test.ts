@@ -125,7 +125,7 @@ for (const [part, damage] of [
   ['footer', withWrongChecksum],
   ['page', withDamagedPage],
 ] as const) {
-  test(`a file with a damaged ${part} is named, and gets the new field of a map once it is restored`, () => {
+  test(`a file with a damaged ${part} is named, holds up no other file, and gets the new field of a map once it is restored`, () => {
     const scene = new Scene()
     const { env, store } = scene
     const run = async (): Promise<void> => {
@@ -138,22 +138,23 @@ for (const [part, damage] of [
         await env.clock.sleep(5000)
       }
       await flush({ a: 1 })
+      await flush({ a: 4 })
       const { table, committedFiles } = scene.broker.engine.shard(topic)!
       mock.method(committedFiles, 'read', () => null)
-      const { path } = table.snapshot.files(0)[0]!
+      const [path, healthy] = table.snapshot.files(0).map(file => file.path) as [string, string]
       const key = `${location}/${path}`
       const intact = Uint8Array.from((await store.get(key))!)
       await store.put(key, [damage(intact)])
       await flush({ a: 2, b: 3 })
       await env.clock.sleep(300_000)
-      const warnings = noticesOf(table).filter(({ severity }) => severity === 'warning')
+      assert.equal(table.snapshot.hasFile(healthy), false)
       assert.deepEqual(
-        warnings.map(({ text }) => text.split(' (')[0]),
-        [`the data file ${key} is damaged`],
+        noticesOf(table).map(({ text }) => text.split(/ \(|,/)[0]),
+        [`the data file ${key} is damaged`, `the damaged file ${path} may lack a new map field`],
       )
 
       await store.put(key, [intact])
-      await env.clock.sleep(120_000)
+      await env.clock.sleep(600_000)
       assert.deepEqual([table.snapshot.hasFile(path), noticesOf(table)], [false, []])
       await scene.broker.engine.close(1000)
     }

@@ -1,10 +1,11 @@
-/** A damaged data file is named, and the other files of its table are still merged (ADR 217). */
+/** A damaged data file is named, jobs go on with the other files, and they return to it once it is restored (ADR 217). */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { outputsOf } from '../../../storage/delta/bulk-plan.ts'
 import { addOf } from '../../../storage/delta/lost-log.ts'
 import { planOf } from '../../../storage/delta/merge-plan.ts'
 import { remainingFiles } from '../../../storage/delta/remaining-files.ts'
+import { typingOf } from '../../../storage/delta/typing.ts'
 import { splitByShard } from '../../../storage/maintenance/arrangement.ts'
 import { noticesOf } from '../../../storage/maintenance/notices.ts'
 import { rewrite } from '../../../storage/maintenance/rewriter/rewriter.ts'
@@ -125,13 +126,13 @@ test('a damaged file holds up neither the deletion nor the merges of other files
     await damageFooter(world, { led: topic.led, files: [file] })
     await topic.deleteRecords(0, 2)
     await world.until(() => !topic.snapshot.hasFile(whole.path))
+    await world.until(() => noticesOf(topic.led.table).length === 1)
     const startMs = world.env.nowMs
     const reads = await readsOf(world, file, async () => {
       for (let n = 0; n < 100; n++) await topic.flush(`k${n}`)
       await world.until(() => topic.files.length === 2)
     })
-    // An attempt and its check make one request each.
-    assert.ok(reads > 0 && reads <= 2 * Math.ceil((world.env.nowMs - startMs) / 60_000), `${reads} reads`)
+    assert.ok(reads <= Math.ceil((world.env.nowMs - startMs) / 600_000), `${reads} reads`)
   }))
 
 for (const [part, damage] of [
@@ -145,7 +146,7 @@ for (const [part, damage] of [
     [8, true],
   ]) {
     const how = isAddedAgain ? 'added again by another program' : 'restored'
-    test(`${partitions} partitions: compaction fails on a file with a damaged ${part}, and ends once the file is ${how}`, () =>
+    test(`${partitions} partitions: compaction passes over a file with a damaged ${part}, and ends once the file is ${how}`, () =>
       World.run(
         async world => {
           const topic = await world.topic('orders', partitions)
@@ -159,9 +160,7 @@ for (const [part, damage] of [
           const compaction = { minDirtyRatio: 0, deleteRetentionMs: 60_000, minLagMs: 0, maxLagMs: Number.MAX_SAFE_INTEGER }
           await topic.configure({ compaction, segment: { bytes: 2 ** 30, ms: 1 } })
           await world.until(() => noticesOf(topic.led.table).length > 0)
-          // Four rounds, each with an attempt and its check.
-          const reads = await readsOf(world, file, () => world.env.clock.sleep(60_000))
-          assert.ok(reads <= 12, `${reads} reads`)
+          assert.equal(await readsOf(world, file, () => world.env.clock.sleep(60_000)), 0)
           if (isAddedAgain) {
             const add = { ...addOf(file, topic.snapshot.fileSlices(file)), dataChange: false }
             await topic.foreign({ adds: [add], removes: [removalOf(file, false, 1)] }, 'RESTORE')
@@ -183,7 +182,7 @@ for (const [what, before] of [
   ['adds columns', {}],
   ['replaces columns', { values: { format: 'auto', columnsMax: 100 } }],
 ] as const) {
-  test(`a backfill that ${what} fails on a damaged file without a loop, and ends once the file is restored`, () =>
+  test(`a backfill that ${what} reports a damaged file, does not read it again, and ends once the file is restored`, () =>
     World.run(async world => {
       const topic = await world.topic('orders')
       await topic.configure(before)
@@ -192,14 +191,87 @@ for (const [what, before] of [
       const restore = await damageFooter(world, topic)
       await topic.configure({ values: { format: 'auto', columnsMax: 200 } })
       await world.until(() => noticesOf(topic.led.table).some(({ text }) => text.includes(`${file.path} is damaged`)))
-      const reads = await readsOf(world, file, () => world.env.clock.sleep(300_000))
-      assert.ok(reads > 0 && reads <= 20, `${reads} reads`)
+      const { backfill, maintenance } = topic.led
+      const reads = await readsOf(world, file, async () => {
+        await world.env.clock.sleep(300_000)
+        await backfill.advanceForReader(advance => maintenance.urgentStep(advance))
+      })
+      assert.equal(reads, 0)
+      assert.ok(typingOf(topic.snapshot.metadata).problem?.includes(`${file.path} is damaged`))
       if (what === 'adds columns') assert.equal(topic.led.backfill.bytesLeft, file.objectBytes, 'the other files are done')
       await restore()
       await world.until(() => topic.led.backfill.state === 'done' && !topic.snapshot.hasFile(file.path))
       assert.ok(noticesOf(topic.led.table).every(({ severity }) => severity === 'info'))
+      assert.equal(typingOf(topic.snapshot.metadata).problem, undefined)
     }))
 }
+
+test('a backfill ends once another program has removed the damaged file', () =>
+  World.run(async world => {
+    const topic = await world.topic('orders')
+    for (const n of [1, 2, 3]) await topic.flush(`a={"n":${n}}`)
+    const [file] = topic.files
+    await damageFooter(world, topic)
+    await topic.configure({ values: { format: 'auto', columnsMax: 200 } })
+    await world.until(() => typingOf(topic.snapshot.metadata)?.problem !== undefined)
+    await world.env.clock.sleep(300_000)
+    await topic.foreign({ removes: [removalOf(file, true, 1)] }, 'DELETE')
+    await world.until(() => typingOf(topic.snapshot.metadata).isComplete)
+    assert.equal(typingOf(topic.snapshot.metadata).problem, undefined)
+  }))
+
+for (const partitions of [1, 4]) {
+  test(`${partitions} partitions: a damaged file that was compacted holds up no other file, and tombstones stay until it is restored`, () =>
+    World.run(
+      async world => {
+        const topic = await world.topic('orders', partitions)
+        const compaction = { minDirtyRatio: 0, deleteRetentionMs: 60_000, minLagMs: 0, maxLagMs: Number.MAX_SAFE_INTEGER }
+        await topic.configure({ compaction, segment: { bytes: 2 ** 30, ms: 1 } })
+        await topic.flush('secret', 'a', 'a')
+        await topic.flush('z')
+        await world.env.clock.sleep(120_000)
+        const [file] = topic.snapshot.files(0)
+        const restore = await damageValues(world, { led: topic.led, files: [file] })
+        mock.method(topic.led.maintenance.deps.observer, 'failed', () => undefined)
+        await topic.flush('secret!', 'a')
+        await world.until(() => noticesOf(topic.led.table).length === 1)
+        const reads = await readsOf(world, file, async () => {
+          for (let n = 0; n < 5; n++) {
+            await topic.flush('b', 'b', 'b')
+            await world.env.clock.sleep(60_000)
+          }
+        })
+        // Both rows of the damaged file stay, besides the last rows of the four keys.
+        assert.deepEqual([topic.rows(0), world.broker.warnings], [6, []])
+        // The search for the tombstones of other partitions needs its keys. The pause between searches doubles from one second.
+        assert.ok(reads <= (partitions === 1 ? 0 : Math.ceil(Math.log2(300))), `${reads} reads`)
+        await restore()
+        await world.env.clock.sleep(90 * 60_000)
+        assert.doesNotMatch(await topic.query(0), /secret/)
+        assert.deepEqual(noticesOf(topic.led.table), [])
+      },
+      { maintenance: { mergesFiles: true }, cleanerBackoffMs: 15_000 },
+    ))
+}
+
+test('a damaged file is not read at each move of the log start, and the deletion is behind until it is restored', () =>
+  run(async world => {
+    const topic = await world.topic('orders', 1)
+    await topic.flush('a', 'b', 'c', 'd', 'e', 'f', 'g', 'h')
+    const [file] = topic.files
+    const restore = await damageFooter(world, topic)
+    await topic.deleteRecords(0, 1)
+    await world.until(() => noticesOf(topic.led.table).length === 1)
+    const reads = await readsOf(world, file, async () => {
+      for (let offset = 2; offset < 8; offset++) {
+        await topic.deleteRecords(0, offset)
+        await world.env.clock.sleep(30_000)
+      }
+    })
+    assert.deepEqual([reads, topic.led.maintenance.lagMs > 0], [0, true])
+    await restore()
+    await world.until(() => topic.rows() === 1 && topic.led.maintenance.lagMs === 0)
+  }))
 
 test('merges do not split a damaged file by shard', () =>
   run(async world => {

@@ -84,7 +84,7 @@ for (const [layout, sharesFiles, partitions] of [
   })
 }
 
-test('a damaged file is checked once it is restored, and the files before it are not read again', () => {
+test('a damaged file is checked once it is restored, and the other files are checked meanwhile, once', () => {
   const env = new SimEnv(1)
   const store = new MemoryStore({ clock: env.clock })
   const start = () => TestBroker.start(env, store, { options: { cacheBytes: 0 }, isJson: true })
@@ -98,8 +98,15 @@ test('a damaged file is checked once it is restored, and the files before it are
     }
     await flush()
     await flush()
+    const earlier = mock.method(TypedColumns.prototype, 'alignLevels', rows => ({
+      of: ({ levels }) => ({ definition: levels.slice(0, rows), repetition: null }),
+    }))
+    append(broker.log(topic), batchOf(wrong))
+    await env.clock.sleep(5000)
+    earlier.mock.restore()
+    await flush()
     const { snapshot } = shard().table
-    const { path } = snapshot.files(0)[1]!
+    const [, path, misleveled, last] = snapshot.files(0).map(file => file.path)
     await broker.engine.close(1000)
     await markAsUnchecked(store, snapshot.version)
     const intact = Uint8Array.from((await store.get(`${location}/${path}`))!)
@@ -108,7 +115,11 @@ test('a damaged file is checked once it is restored, and the files before it are
     broker = await start()
     await flush()
     await env.clock.sleep(15 * 60_000)
-    assert.deepEqual([uncheckedFiles(shard()).map(file => file.path), noticesOf(shard().table).length], [[path], 1])
+    assert.equal(shard().table.snapshot.hasFile(misleveled!), false)
+    assert.deepEqual([uncheckedFiles(shard()).map(file => file.path), noticesOf(shard().table).length], [[path, last], 1])
+    const reads = [mock.method(store, 'get'), mock.method(store, 'getRange')]
+    await shard().maintenance.runPass()
+    assert.ok(reads.every(({ mock: { calls } }) => calls.every(call => !call.arguments[0].endsWith(last!))))
     await store.put(`${location}/${path}`, [intact])
     await env.clock.sleep(15 * 60_000)
     assert.deepEqual([uncheckedFiles(shard()), noticesOf(shard().table)], [[], []])
