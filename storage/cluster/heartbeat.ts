@@ -3,9 +3,11 @@
  * the journal.
  *
  * A store that locks keys can block the heartbeat for minutes while all other writes succeed. So a renewal that is late there also writes
- * a *spare heartbeat*, a copy under another key, which counts as a sign of life (ADR 210).
+ * a *spare heartbeat*, a copy under another key, which counts as a sign of life (ADR 210). It does so only while other
+ * writes are quick, because a broker whose writes are all slow or often lost must be replaced.
  */
 import { isLive } from '../journal/cluster-state.ts'
+import { writeTrial } from '../lane/trial-writes.ts'
 import { heartbeatKey, spareHeartbeatKeys } from '../paths.ts'
 import { Alarm } from '../tasks/alarm.ts'
 import { within } from '../tasks/timeout.ts'
@@ -31,6 +33,10 @@ const INFLIGHT_MAX = 32
 const LATE_FACTOR = 1.25
 /** Spare heartbeats cannot report that a process is stuck, so they end when it has stalled for so many session timeouts. */
 const SPARE_TIMEOUTS_MAX = 2
+/** A write is quick if it succeeds within this share of the session timeout. */
+const QUICK_SHARE = 0.2
+/** A late heartbeat is taken for a locked one only after so many quick writes in a row. */
+const QUICK_WRITES_MIN = 4
 const RETRIES_PER_INTERVAL = 4
 
 export class Heartbeat {
@@ -42,7 +48,14 @@ export class Heartbeat {
   readonly #busySpares = new Set<string>()
   #dueMs = Infinity
   #renewedMs = -Infinity
+  /** As `#renewedMs`, without spare heartbeats. */
+  #heartbeatMs = -Infinity
   #tookMs = 0
+  /**
+   * The quick writes since the last slow one. A heartbeat counts only if it succeeds, because a lock makes it fail. Heartbeats alone never
+   * complete the count: they do not show how the store works once one of them is late.
+   */
+  #quickWrites = QUICK_WRITES_MIN - 1
   /** The time since which renewals have succeeded without a gap. */
   #steadySinceMs = 0
   /** The store accepts no write of the heartbeat object before this time. */
@@ -75,7 +88,7 @@ export class Heartbeat {
 
   /** To be called when the first peer has come, and when the last one has gone. */
   setActive(isActive: boolean): void {
-    this.#renewedMs = this.#steadySinceMs = this.#deps.env.clock.monotonic()
+    this.#renewedMs = this.#heartbeatMs = this.#steadySinceMs = this.#deps.env.clock.monotonic()
     this.#dueMs = isActive ? this.#renewedMs : Infinity
     this.#alarm.ring()
   }
@@ -121,8 +134,30 @@ export class Heartbeat {
     const lateMs = Math.max(intervalMs / 2, Math.min(LATE_FACTOR * this.#tookMs, timeoutMs / 3))
     if ((await within(env.clock, lateMs, written, signal)) === true) return true
     if (this.#steadilyStalledMs() > SPARE_TIMEOUTS_MAX * timeoutMs) return await written
-    const spare = this.#writeSpare()
+    const spare = this.#confirmQuickWrites().then(areQuick => areQuick && this.#writeSpare())
     return await Promise.race([written.then(isWritten => isWritten || spare), spare.then(isWritten => isWritten || written)])
+  }
+
+  /** Makes trial writes until enough writes in a row were quick. Returns false at the first one that is not. */
+  async #confirmQuickWrites(): Promise<boolean> {
+    const { env, store, journal, incarnation, signal } = this.#deps
+    while (this.#quickWrites < QUICK_WRITES_MIN) {
+      const lane = journal.state.incarnations.get(incarnation)
+      if (lane === undefined || signal.aborted) return false
+      const over = new AbortController()
+      const isQuick = await this.#isQuick(writeTrial(store, env, lane, 1, over.signal))
+      over.abort()
+      if (!isQuick) return false
+    }
+    return true
+  }
+
+  /** Times and counts a write of another key than the heartbeat's. Never rejects. */
+  async #isQuick(write: Promise<boolean>): Promise<boolean> {
+    const { env, options, signal } = this.#deps
+    const isQuick = (await within(env.clock, QUICK_SHARE * options.session.timeoutMs, write, signal)) === true
+    this.#quickWrites = isQuick ? this.#quickWrites + 1 : 0
+    return isQuick
   }
 
   async #writeSpare(): Promise<boolean> {
@@ -133,22 +168,24 @@ export class Heartbeat {
     this.#hasSpare = true
     this.#busySpares.add(key)
     try {
-      await this.#put(key)
+      const put = this.#put(key)
+      void this.#isQuick(put.then(() => true))
+      await put
     } catch {
       // If the heartbeat fails too, its error is logged.
       return false
     } finally {
       this.#busySpares.delete(key)
     }
-    this.#noteRenewal(startedMs)
+    this.#noteRenewal(startedMs, this.#renewedMs)
     if (!isLive(journal.state, incarnation)) await this.remove()
     return true
   }
 
-  #noteRenewal(startedMs: number): void {
+  #noteRenewal(startedMs: number, previousMs: number): void {
     const { env, options } = this.#deps
     const nowMs = env.clock.monotonic()
-    if (nowMs - this.#renewedMs > 2 * options.session.intervalMs) this.#steadySinceMs = nowMs
+    if (nowMs - previousMs > 2 * options.session.intervalMs) this.#steadySinceMs = nowMs
     this.#renewedMs = Math.max(this.#renewedMs, startedMs)
   }
 
@@ -164,7 +201,11 @@ export class Heartbeat {
     try {
       await this.#put(heartbeatKey(incarnation))
       this.#tookMs = env.clock.monotonic() - startedMs
-      this.#noteRenewal(startedMs)
+      const isQuick = this.#tookMs <= QUICK_SHARE * options.session.timeoutMs
+      this.#quickWrites = isQuick ? Math.min(this.#quickWrites + 1, QUICK_WRITES_MIN - 1) : 0
+      // Spare heartbeats do not close a gap between heartbeats, which may have been only slow.
+      this.#noteRenewal(startedMs, this.#heartbeatMs)
+      this.#heartbeatMs = Math.max(this.#heartbeatMs, startedMs)
       if (!isLive(journal.state, incarnation)) await this.remove()
       return true
     } catch (err) {

@@ -5,10 +5,9 @@
 import { addressOf } from '../journal/cluster-changes.ts'
 import { isLive, liveIncarnations } from '../journal/cluster-state.ts'
 import type { ClusterState, IncarnationRecord } from '../journal/cluster-state.ts'
-import { within } from '../tasks/timeout.ts'
 import type { Incarnation } from '../types.ts'
 import type { MemberContext } from './context.ts'
-import { readHeartbeat } from './heartbeat-object.ts'
+import { Renewals } from './renewals.ts'
 
 const CHECKS_PER_INTERVAL = 4
 
@@ -29,17 +28,14 @@ export class AddressTakenError extends Error {
  * signal aborts. Throws AddressTakenError if one of them renews its heartbeat and is not draining.
  */
 export async function claimAddresses(context: MemberContext, signal: AbortSignal): Promise<void> {
-  const { env, store, journal, incarnation, options, observer } = context
-  const heartbeats = new Map<Incarnation, string | null>()
+  const { env, journal, incarnation, options, observer } = context
+  const renewals = new Renewals(context, signal)
   for (const { broker, address } of ownersOf(journal.state, incarnation))
     observer.info(`broker ${broker.brokerId} has advertised ${address}; the start goes on when it has stopped or is found silent`, {})
   while (!signal.aborted && ownersOf(journal.state, incarnation).length > 0) {
     for (const owner of ownersOf(journal.state, incarnation)) {
       const other = owner.broker.incarnation
-      const heartbeat = await within(env.clock, options.session.timeoutMs, readHeartbeat(store, other), signal)
-      if (heartbeat === undefined) continue
-      const isRenewed = heartbeat !== null && heartbeats.has(other) && heartbeats.get(other) !== heartbeat
-      heartbeats.set(other, heartbeat)
+      const isRenewed = await renewals.hasRenewed(other)
       if (isRenewed && isLive(journal.state, other) && owner.broker.status !== 'draining') throw new AddressTakenError(owner)
     }
     await env.clock.sleep(options.session.intervalMs / CHECKS_PER_INTERVAL, signal)

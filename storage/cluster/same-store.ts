@@ -4,10 +4,8 @@
  * brokers of this very store renew theirs in it. The others are found silent and fenced, in the copy's journal only.
  */
 import { isLive, liveIncarnations } from '../journal/cluster-state.ts'
-import { within } from '../tasks/timeout.ts'
-import type { Incarnation } from '../types.ts'
 import type { MemberContext } from './context.ts'
-import { readHeartbeat } from './heartbeat-object.ts'
+import { Renewals } from './renewals.ts'
 
 const CHECKS_PER_INTERVAL = 8
 
@@ -16,7 +14,7 @@ const CHECKS_PER_INTERVAL = 8
  * when the signal aborts.
  */
 export async function confirmSameStore(context: MemberContext, signal: AbortSignal): Promise<void> {
-  const { env, store, journal, incarnation, options, observer } = context
+  const { env, journal, incarnation, options, observer } = context
   const own = journal.state.incarnations.get(incarnation)?.host['store']
   let doubted = liveIncarnations(journal.state).filter(one => one.incarnation < incarnation && (one.host['store'] ?? own) !== own)
   for (const { brokerId, host } of doubted)
@@ -26,15 +24,9 @@ export async function confirmSameStore(context: MemberContext, signal: AbortSign
         store: host['store'],
       },
     )
-  const heartbeats = new Map<Incarnation, string | null>()
-  const hasRenewed = async (other: Incarnation): Promise<boolean> => {
-    const heartbeat = await within(env.clock, options.session.timeoutMs, readHeartbeat(store, other), signal)
-    if (heartbeat === undefined) return false
-    if (!heartbeats.has(other)) heartbeats.set(other, heartbeat)
-    return heartbeat !== null && heartbeats.get(other) !== heartbeat
-  }
+  const renewals = new Renewals(context, signal)
   while (doubted.length > 0 && !signal.aborted && isLive(journal.state, incarnation)) {
-    const renewed = await Promise.all(doubted.map(one => hasRenewed(one.incarnation)))
+    const renewed = await Promise.all(doubted.map(one => renewals.hasRenewed(one.incarnation)))
     doubted = doubted.filter((one, i) => !renewed[i] && isLive(journal.state, one.incarnation))
     if (doubted.length > 0) await env.clock.sleep(options.session.intervalMs / CHECKS_PER_INTERVAL, signal)
   }

@@ -1,6 +1,8 @@
 /** Three brokers on a store that locks keys as MinIO does: a lock that a failed host has left, and slowness that only looks like one. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { AddressTakenError } from '../../../storage/cluster/own-address.ts'
+import { confirmSameStore } from '../../../storage/cluster/same-store.ts'
 import { skipsOf } from '../../../storage/journal/cluster-state.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { heartbeatKey, journalKey, laneSegmentKey, spareHeartbeatKeys } from '../../../storage/paths.ts'
@@ -270,3 +272,82 @@ for (const medianMs of [200, 600])
     await s.assertNoFailover()
     assert.deepEqual(s.warnings().filter(isNewWarning), [])
   })
+
+/** Runs a scenario once for each seed, and returns the results. */
+async function withSeeds(count, body) {
+  const results = []
+  for (let seed = 1; seed <= count; seed++) {
+    const cluster = new Members(seed, true)
+    results.push(await cluster.env.run(setUp(cluster, {}).then(body)))
+  }
+  return results
+}
+
+const logNormal = (random, sigma) => Math.exp(sigma * Math.sqrt(-2 * Math.log(1 - random())) * Math.cos(2 * Math.PI * random()))
+
+for (const [how, delayMs] of Object.entries({
+  'take about 8 s': random => 8000 * logNormal(random, 0.7),
+  'are mostly lost': random => (random() < 0.7 ? LOCK_MS : 0),
+}))
+  test(`spare heartbeats do not keep a broker whose writes ${how}`, async () => {
+    const times = await withSeeds(40, s => {
+      s.leader.gate = operation => (isWrite(operation) ? s.cluster.pass(delayMs(s.cluster.env.random)) : undefined)
+      const endMs = s.now() + 20_000
+      return s.cluster.until(async () => s.now() >= endMs || (await s.cluster.liveIds()).length < 3, LOCK_MS)
+    })
+    // Without any spare heartbeat, about two thirds of these brokers are replaced by then.
+    assert.ok(times.filter(ms => ms < 19_000).length >= 20, times.map(Math.round).join(' '))
+  })
+
+scenario('a store whose writes take 1 to 6 s for all brokers gets few spare heartbeats', async s => {
+  const keys = []
+  s.gateAll((operation, key) => {
+    if (operation === 'put') keys.push(key)
+    return isWrite(operation) ? s.cluster.pass(2500 * logNormal(s.cluster.env.random, 0.5)) : undefined
+  })
+  await s.cluster.pass(200_000)
+  const spares = keys.filter(key => key.includes('.spare-')).length
+  assert.ok(spares < keys.length / 20, `${spares} of ${keys.length}`)
+})
+
+for (const hangMs of [3500, 25_000])
+  scenario(`after all writes have hung for ${hangMs} ms, a locked heartbeat causes no failover`, async s => {
+    const [key, endMs] = [heartbeatKey(s.engine.incarnation), s.now() + hangMs]
+    s.gateAll((operation, asked) => (isWrite(operation) && (asked === key || s.now() < endMs) ? s.cluster.pass(LOCK_MS) : undefined))
+    await s.cluster.pass(hangMs + 40_000)
+    assert.equal(s.leader.member.isCutOff, false)
+    await s.assertNoFailover()
+  })
+
+scenario('a broker with the address of one whose heartbeat is locked is refused in time', async s => {
+  s.lock([heartbeatKey(s.engine.incarnation)])
+  await s.cluster.pass(3000)
+  const startedMs = s.now()
+  await assert.rejects(s.cluster.add(7, { addressOf: s.leader }), AddressTakenError)
+  assert.ok(s.now() - startedMs < session.timeoutMs, `${s.now() - startedMs} ms`)
+})
+
+scenario('the spare heartbeats of a dead broker do not keep its successor from its address', async s => {
+  s.lock([heartbeatKey(s.engine.incarnation)])
+  await s.cluster.pass(10_000)
+  s.leader.kill()
+  await s.cluster.add(7, { addressOf: s.leader })
+  assert.ok((await s.cluster.liveIds()).includes(7))
+})
+
+scenario('a broker with another endpoint of the store does not wait for a locked heartbeat', async s => {
+  s.lock([heartbeatKey(s.engine.incarnation)])
+  await s.cluster.pass(3000)
+  const { env, store } = s.cluster
+  const { broker } = await s.cluster.add(7)
+  const [journal, incarnation] = [broker.journal, broker.engine.incarnation]
+  journal.state.incarnations.get(s.engine.incarnation).host = { store: 'another endpoint' }
+  const told = []
+  const observer = { info: message => told.push(message) }
+  const startedMs = s.now()
+  const context = { env, store, journal, incarnation, observer, options: { session }, locksKeys: () => true }
+  await confirmSameStore(context, new AbortController().signal)
+  assert.equal(told.length, 1)
+  assert.ok(s.now() - startedMs < session.timeoutMs, `${s.now() - startedMs} ms`)
+  assert.deepEqual(await s.cluster.liveIds(), [0, 1, 2, 7])
+})
