@@ -142,3 +142,29 @@ test('a union that has lost a branch', onlyFor(release.commit), async t => {
     assert.deepEqual(await valuesOf('new_named'), [...before[1], rows.get('named'), rows.get('named')])
   })
 })
+
+test('a new query is warned of paths into the elements of a list whose union has lost a branch', onlyFor(release.commit), async t => {
+  const options = { store: await freshStore(), args }
+  const broker = await startTestBroker(options)
+  t.after(() => broker.kill().then(() => removeStore(options.store)))
+  const api = apiAt(broker.http)
+  const registry = async (method: string, route: string, body: object) =>
+    (await fetch(broker.http + route, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })).json()
+  await api.call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
+  await registry('PUT', '/config/events-value', { compatibility: 'NONE' })
+  for (const [items, list] of [
+    [
+      [a, b],
+      [2, 0, 2, 0],
+    ],
+    [a, [2, 2, 0]],
+  ]) {
+    const schema = JSON.stringify(record('Event', { d: { type: 'array', items } }))
+    const { id } = await registry('POST', '/subjects/events-value/versions', { schema })
+    await send(api, 'events', [framed(id, list)])
+  }
+  await api.call('POST /sql', { sql: 'SELECT count(*) FROM events' })
+  const derive = async (name: string, sql: string) => (await api.call('POST /derived-topics', { name, sql })).warnings.join()
+  assert.match(await derive('paths', "SELECT e ->> '$.A.x' AS x FROM events, unnest(d) t(e)"), /JSON paths/)
+  assert.doesNotMatch(await derive('lengths', 'SELECT len(d) AS n FROM events'), /union/)
+})

@@ -1,10 +1,12 @@
 /** What SQL and new derived topics do about the columns of an Avro union that has lost branches since some rows were written (ADR 213). */
+import { setImmediate } from 'node:timers/promises'
 import { columnFlawsIn, isInOtherColumn } from '../../../storage/delta/column-flaws.ts'
 import { marksIn } from '../../../storage/delta/typing.ts'
 import { NewestSchemas } from '../../../storage/flush/newest-schemas.ts'
+import type { Newest } from '../../../storage/flush/newest-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import { formerColumns } from '../../../storage/values/auto/former-columns.ts'
-import { parsedSchemaKey, partsOf, unmarkedMark } from '../../../storage/values/auto/marks.ts'
+import { parsedSchemaKey, partsOf, schemaKey, unmarkedMark } from '../../../storage/values/auto/marks.ts'
 import { movesBetween } from '../../../storage/values/auto/moves.ts'
 import type { Move } from '../../../storage/values/auto/moves.ts'
 import { readingOf, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
@@ -47,19 +49,22 @@ export async function unionPairs(
 
   const used = new Set(named.flatMap(({ column }) => withDescendants(column)))
   const byKey = Map.groupBy(all, ({ key }) => key)
-  const pairsAt = (columns: Iterable<Column>, paths: readonly (readonly [readonly string[], readonly string[]])[]): ColumnPair[] =>
-    [...columns].flatMap(column => {
-      const keys = paths.flatMap(([own, other]) =>
-        startsWith(column.fields, own) ? keyOfFields([...other, ...column.fields.slice(own.length)]) : [],
+  const pairsAt = (columns: Iterable<Column>, moves: readonly Move[]): ColumnPair[] => {
+    const byStart = Map.groupBy(moves, ({ from }) => JSON.stringify(from))
+    return [...columns].flatMap(column => {
+      const { fields } = column
+      const keys = [...fields.keys(), fields.length].flatMap(end =>
+        (byStart.get(JSON.stringify(fields.slice(0, end))) ?? []).map(({ to }) => keyOfFields([...to, ...fields.slice(end)])),
       )
       // A struct around the column has other values too, and the columns of the same field have their own check.
       const isApart = (other: Column): boolean =>
         !startsWith(column.names, other.names) && !twinsOf(column, all).some(twin => startsWith(other.names, twin.names))
       return [...new Set(keys)].flatMap(key => (byKey.get(key) ?? []).filter(isApart).map(other => ({ column, other })))
     })
-  const [forward, backward] = [({ from, to }: Move) => [from, to] as const, ({ from, to }: Move) => [to, from] as const]
-  const ofOlder = pairsAt(used, kept.map(backward)).filter(({ other }) => !spelled.has(other))
-  const ofNewer = [...pairsAt(used, kept.map(forward)), ...pairsAt(doubled, vacated.map(forward))].filter(({ other }) => !used.has(other))
+  }
+  const backward = kept.map(({ from, to }) => ({ from: to, to: from }))
+  const ofOlder = pairsAt(used, backward).filter(({ other }) => !spelled.has(other))
+  const ofNewer = [...pairsAt(used, kept), ...pairsAt(doubled, vacated)].filter(({ other }) => !used.has(other))
   return [...ofOlder.map((pair): ColumnPair => ({ ...pair, isBranch: true })), ...ofNewer]
 }
 
@@ -76,13 +81,32 @@ async function movesIn(job: Job, view: TopicView, layouts: Layouts): Promise<{ k
   }
   const { layouts: readers, isDoubtful } = await job.unlessEnded(newest.find(['value'], view.auto.subject))
   if (isDoubtful || found.some(({ schema }) => schema === 'registry')) throw new SqlError('invalid', 'the schema registry does not answer')
-  const readings = Array.from(writers, ([ref, writer]) => ({ writer, ...readingOf('value', ref, writer, readers) }))
-  return {
-    kept: readings.flatMap(({ moves }) => moves),
-    vacated: readings.flatMap(({ writer, reader, layout }) =>
-      movesBetween(resolve(writer, { ...reader, queried: 'older', unmerged: [] }), layout),
-    ),
+  const [kept, vacated] = [new Map<string, Move>(), new Map<string, Move>()]
+  for (const [ref, writer] of writers) {
+    const moves = await movesOf(ref, writer, readers)
+    for (const [id, move] of moves.kept) kept.set(id, move)
+    for (const [id, move] of moves.vacated) vacated.set(id, move)
   }
+  return { kept: [...kept.values()], vacated: [...vacated.values()] }
+}
+
+/** The moves are keyed by their text, because most versions of a schema have the same ones. */
+type WriterMoves = Record<'kept' | 'vacated', ReadonlyMap<string, Move>>
+
+/** For each writer, the moves to the newest schema that it was last compared with. */
+const lastMoves = new WeakMap<Layout, WriterMoves & { readonly newest: Layout | undefined }>()
+
+async function movesOf(ref: SchemaRef, writer: Layout, readers: Newest['layouts']): Promise<WriterMoves> {
+  const [last, newest] = [lastMoves.get(writer), readers.get(schemaKey('value', ref))]
+  if (last !== undefined && last.newest === newest) return last
+  // A large schema takes several milliseconds, and a table can have many versions.
+  await setImmediate()
+  const { reader, layout, moves } = readingOf('value', ref, writer, readers)
+  const vacated = movesBetween(resolve(writer, { ...reader, queried: 'older', unmerged: [] }), layout)
+  const byText = (all: readonly Move[]): Map<string, Move> => new Map(all.map(move => [JSON.stringify(move), move]))
+  const found = { newest, kept: byText(moves), vacated: byText(vacated) }
+  lastMoves.set(writer, found)
+  return found
 }
 
 /** The schemas of a table's values. Files of other programs and of current-state tables have no marks, so their rows are read. */
@@ -138,7 +162,7 @@ export async function unionsOf(
   }
   const hasPaths = compiled.sources.some(({ texts = [] }, at) => {
     const changed = new Set(former[at]!.map(([name]) => folded(fieldName(name!))))
-    return texts.some(text => text?.form === 'json' && changed.has(folded(text.path[0] ?? '')))
+    return texts.some(text => text !== null && text.form !== 'count' && changed.has(folded(text.path[0] ?? '')))
   })
   return { areMerged: true, warnings: hasPaths ? [HAS_PATHS] : [] }
 }
@@ -147,5 +171,5 @@ const NAMES_FORMER =
   'The query names a column of an older union, which the newest schema lacks. So older records keep the branches of their unions, and are ' +
   'NULL in the columns that replaced them. To read all records alike, name only fields of the newest schema.'
 const HAS_PATHS =
-  'Older records have unions with other branches. JSON paths see them in the form of the newest schema, so a path through a branch that it no ' +
-  'longer names is NULL.'
+  'Older records have unions with other branches. JSON paths and unnest see them in the form of the newest schema, so a path through a branch ' +
+  'that it no longer names is NULL.'
