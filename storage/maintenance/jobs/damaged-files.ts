@@ -8,10 +8,15 @@ export const damagedFilesJob: MaintenanceJob = {
   async run(table, deps) {
     const { shard, nowMs } = table
     let restored = 0
-    for (const file of filesToRecheck(shard.table, nowMs)) if ((await check(shard.table, file, deps)) === null) restored++
-    if (restored === 0) return null
+    const errors: unknown[] = []
+    for (const file of filesToRecheck(shard.table, nowMs))
+      await check(shard.table, file, deps).then(
+        damage => (restored += Number(damage === null)),
+        (error: unknown) => errors.push(error),
+      )
     // For the jobs that run before this one.
-    table.requestPass()
-    return { restored }
+    if (restored > 0) table.requestPass()
+    if (errors.length > 0) throw errors[0]
+    return restored === 0 ? null : { restored }
   },
 }

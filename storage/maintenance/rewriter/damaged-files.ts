@@ -26,7 +26,7 @@ interface Damage {
   readonly path: string
   readonly error: DamagedFileError
   /** Monotonic time. */
-  readonly checkedAtMs: number
+  checkedAtMs: number
 }
 
 /** By the path of the file. */
@@ -93,6 +93,9 @@ export async function check(
   file: TableFile,
   { env, store, parquet }: CheckDependencies,
 ): Promise<DamagedFileError | null> {
+  const known = damages.get(table)?.get(file.path)
+  // Also a check that fails counts as one.
+  if (known !== undefined) known.checkedAtMs = env.clock.monotonic()
   try {
     await parquet.verify({ file: rangesOf(table, file, store), isOwn: false, hasRecords: true })
     damages.get(table)?.delete(file.path)

@@ -8,6 +8,7 @@ import { remainingFiles } from '../../../storage/delta/remaining-files.ts'
 import { typingOf } from '../../../storage/delta/typing.ts'
 import { splitByShard } from '../../../storage/maintenance/arrangement.ts'
 import { noticesOf } from '../../../storage/maintenance/notices.ts'
+import { damagesOf } from '../../../storage/maintenance/rewriter/damaged-files.ts'
 import { rewrite } from '../../../storage/maintenance/rewriter/rewriter.ts'
 import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import { ParquetFormatError } from '../../../storage/parquet/errors.ts'
@@ -62,6 +63,29 @@ test('the status no longer names a damaged file that has left the table', () =>
     await topic.deleteRecords(0, 7)
     await world.until(() => noticesOf(topic.led.table).length === 0)
   }))
+
+test('a damaged file that has gone missing does not delay the check of a restored one', () =>
+  World.run(
+    async world => {
+      const topic = await world.topic('orders', 2)
+      mock.method(topic.led.committedFiles, 'read', () => null)
+      for (const key of 'abcdef') await topic.flush(key, key)
+      const keys = [0, 1].map(partition => `${topic.led.table.location}/${topic.snapshot.files(partition)[2].path}`)
+      const intact = await Promise.all(keys.map(async key => Uint8Array.from(await world.objects.get(key))))
+      for (const [at, bytes] of intact.entries()) await world.objects.put(keys[at], [bytes.with(bytes.length - 30, bytes.at(-30) ^ 1)])
+      await world.until(() => damagesOf(topic.led.table).length === 2)
+      const failed = mock.method(topic.led.maintenance.deps.observer, 'failed', () => undefined)
+      await world.objects.delete([keys[0]])
+      await world.objects.put(keys[1], [intact[1]])
+      await world.env.clock.sleep(3_600_000)
+      assert.deepEqual(
+        damagesOf(topic.led.table).map(({ path }) => `${topic.led.table.location}/${path}`),
+        [keys[0]],
+      )
+      assert.ok(failed.mock.callCount() > 0 && failed.mock.callCount() <= 6, `${failed.mock.callCount()} failures`)
+    },
+    { sharesFiles: false, maintenance: { mergesFiles: true } },
+  ))
 
 test('deleted records leave a file that was damaged, as soon as it can be read', () =>
   run(async world => {
