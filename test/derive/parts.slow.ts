@@ -186,6 +186,39 @@ test('uses of recursive parts', async t => {
     assert.deepEqual(hints, { child: 'text', kids: 'map', 'kids.*': 'text', raw: 'base64', h: 'text', doc: null })
   })
 
+  await t.test('a computed part has its JSON and its hint, whatever syntax carries it', async () => {
+    const [inList, item] = [
+      { x: 'map', 'x.*': 'text' },
+      { n: 0, a: part(5), b: part(6) },
+    ]
+    for (const [rest, x, hints] of [
+      ['[i FOR i IN items IF i.n = 0] AS x FROM t', [item], { 'x.a': 'text', 'x.b': 'text', 'x.n': null }],
+      ['[i.a FOR i IN items IF i.n = 0] AS x FROM t', [part(5)], inList],
+      ['ARRAY(SELECT i.a FROM unnest(items) u(i)) AS x FROM t', [part(5)], inList],
+      ["[i FOR i IN items IF i.n = 0][1].a ->> 'id' AS x FROM t", '5', { x: 'text' }],
+      ['struct_pack(child, doc := id::JSON) AS x FROM t', { child: part(2), doc: 1 }, { 'x.child': 'text', 'x.doc': null }],
+      ["map_from_entries([{k: 'k', v: i.a} FOR i IN items]) AS x FROM t", { k: part(5) }, inList],
+      ['(SELECT first(k) FROM unnest(kids) u(k)) AS x FROM t', part(3), { x: 'text' }],
+      ['(SELECT arg_max(i, i.n) FROM unnest(items) u(i)) AS x FROM t', item, { 'x.a': 'text', 'x.b': 'text', 'x.n': null }],
+      ['v.* FROM t, (VALUES (child)) v(x)', part(2), { x: 'text' }],
+      ['(SELECT md5(max(k)) FROM unnest(kids) u(k)) AS x FROM t', hash('md5', '\b\u0003'), { x: 'text' }],
+      ['(SELECT md5(mode(k)) FROM unnest(kids) u(k)) AS x FROM t', hash('md5', '\b\u0003'), { x: 'text' }],
+    ] as const) {
+      const result = await resultOf(`SELECT ${rest}`)
+      assert.deepEqual([result.row, result.hints, result.partsAs], [{ x }, hints, undefined], rest)
+    }
+  })
+
+  await t.test('the bytes of a part that is not followed are never selected or parsed without a warning', async () => {
+    const hidden = 'map_entries(MAP {child: 1})[1].key'
+    for (const [use, form] of [
+      ['hex', 'json'],
+      ['to_base64', 'bytes'],
+    ])
+      for (const item of [hidden, `${hidden} ->> 'id'`])
+        assert.equal((await resultOf(`SELECT ${item} AS x, ${use}(child) AS h FROM t`)).partsAs, form, item)
+  })
+
   await t.test('if one name needs both forms, all expressions get the same, and the findings say which', async () => {
     await assertRow("SELECT list_transform(kids, lambda k: hex(k)[1:2] || (k ->> 'id')) AS x FROM t", { x: ['7B3'] }, 'json')
     await assertRow('SELECT list_transform(kids, lambda k: to_base64(k) || k::VARCHAR) AS x FROM t', { x: ['CAM=\\x08\\x03'] }, 'bytes')

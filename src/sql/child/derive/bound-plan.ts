@@ -10,6 +10,7 @@ export interface BoundType {
   readonly id: string
   readonly type_info?: {
     readonly child_types?: readonly { readonly first: string }[]
+    readonly child_type?: BoundType
     readonly alias?: string
   }
 }
@@ -38,6 +39,8 @@ export interface Application {
   readonly name: string
   readonly operands: readonly PlanNode[]
   readonly result?: BoundType | undefined
+  /** The operands of a table function for JSON. */
+  readonly parsed?: readonly PlanNode[] | undefined
 }
 
 /** These carry any value, and the next ones a list. Of a text, the latter would read the characters. */
@@ -75,7 +78,9 @@ function applicationsIn(plans: readonly PlanNode[], addsJoins: boolean): Applica
     const own = expressions.flatMap(({ children: operands, qname, type, return_type: result }) =>
       operands === undefined ? [] : { name: qname?.path.at(-1) ?? type!, operands, result },
     )
-    return [...own, { name: operator.type!, operands: compared }, ...applicationsIn(children, addsJoins)]
+    const inputs = operator.qname?.path.at(-1)?.startsWith('json') === true ? (operator.input_table_types?.length ?? 0) : 0
+    const parsed = children[0]?.expressions?.slice(0, inputs)
+    return [...own, { name: operator.type!, operands: compared, parsed }, ...applicationsIn(children, addsJoins)]
   })
 }
 

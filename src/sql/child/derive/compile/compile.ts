@@ -20,6 +20,9 @@ import { mentionsIn } from './mentions.ts'
 import { outlineOf } from './outlines.ts'
 import { partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
+import { acceptingJson, exposesBytes, partsIn } from './part-bindings.ts'
+import type { Binding } from './part-bindings.ts'
+import { PartUses } from './part-uses.ts'
 import type { Form } from './part-uses.ts'
 import type { Access } from './passed-fields.ts'
 import { faithfulPrintOf, printed } from '../print.ts'
@@ -37,6 +40,8 @@ import { UsedMembers } from './used-members.ts'
 type Result = ReturnType<DeriveCalls['compile']>
 /** The rewritten query with the columns that DuckDB gives it, and functions that print and try further statements over its sources. */
 type Bound = Awaited<ReturnType<typeof bind>>
+/** The query with all recursive parts in one form, if it binds so. */
+type Bindings = Record<Form, Binding | undefined>
 
 const DECLARED_MAX = 200
 
@@ -80,10 +85,19 @@ function undefinedIfInvalid(error: unknown): undefined {
 async function compileOver(connection: DuckDBConnection, sql: string, given: readonly QuerySource[], form?: Form): Promise<Result> {
   const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
   const declarations = new Declarations(query, given)
-  const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access, form)
-  const compileBy = async (rewriter: Rewriter): Promise<Result> =>
-    compileTree(connection, await bind(connection, query, rewriter, given), declarations)
+  const bindingAs = async (only: Form, tree: Node): Promise<Binding | undefined> => {
+    if (!given.some(({ fields }) => hasDecodedFields(fields))) return undefined
+    const rewriter = new Rewriter(structuredClone(tree), declarations.sources, functions, 'types', only)
+    return await bind(connection, tree, rewriter, given).then(bound => bindingOf(connection, bound), undefinedIfInvalid)
+  }
   for (let mended = 0; ; mended++) {
+    const bytes = await bindingAs('bytes', query)
+    const json = form === undefined ? ((await bindingAs('json', query)) ?? (await bindingAs('json', acceptingJson(query)))) : undefined
+    const needsNoJson = bytes !== undefined && json !== undefined && !exposesBytes(bytes, { ...json, applications: [] })
+    const only = needsNoJson && !new PartUses(query, declarations.sources).asksForJson ? 'bytes' : form
+    const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access, only)
+    const compileBy = async (rewriter: Rewriter): Promise<Result> =>
+      compileTree(connection, await bind(connection, query, rewriter, given), declarations, { bytes, json })
     const rewriter = rewriterOf('types')
     try {
       // Typed fields alone cannot provide a part in both forms.
@@ -118,9 +132,16 @@ async function withTexts(
   return newest ?? (withText.passed.hasTexts ? await alike(withText) : undefined) ?? typed
 }
 
-async function compileTree(connection: DuckDBConnection, bound: Bound, { declared }: Declarations): Promise<Result> {
+async function compileTree(
+  connection: DuckDBConnection,
+  bound: Bound,
+  { declared }: Declarations,
+  { bytes, json }: Bindings,
+): Promise<Result> {
   const { written, rewriter } = bound
-  if (!rewriter.parts.isServed(rewriter.passed.converted))
+  const isCopied = (at: number): boolean => rewriter.passed.copies.flat().some(({ member }) => member === at)
+  const isExposed = json !== undefined && exposesBytes(await bindingOf(connection, bound), json, isCopied)
+  if (isExposed || !rewriter.parts.isServed(rewriter.passed.converted))
     throw refusal('one use of a recursive part that needs both its bytes and its JSON', 'Name the part again in each expression.')
   const statement = await statementOf(connection, bound)
   const members = new UsedMembers(statement.applications)
@@ -132,7 +153,7 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
       `a column ${part} that does not reach its result, because readers would get the ${part} of the source`,
       lostPartCure(part),
     )
-  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts, comparesPartWithText: rewriter.parts.comparesText }
+  const findings = { ...(await findingsOf(bound, sources, declared, bytes)), lostParts, comparesPartWithText: rewriter.parts.comparesText }
   const unproved = {
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
     ...(castsBytes(statement.applications) && { castsBytes: true as const }),
@@ -174,6 +195,10 @@ async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewri
   )
   const binds = (select: string): Promise<boolean> => connection.run(over(empty, select)).then(Boolean, () => false)
   return { written, rewriter, given, tree, rewritten, typed, empty, outputs, parts, copies, sqlOf, outputsWith, binds }
+}
+
+async function bindingOf(connection: DuckDBConnection, { outputs, empty, rewritten }: Bound): Promise<Binding> {
+  return { outputs, applications: await applicationsOf(connection, over(empty, `SELECT * FROM (${rewritten})`)) }
 }
 
 /** Returns what each step runs, and the applications in DuckDB's plan of it. */
@@ -241,7 +266,7 @@ async function shapesOf({ tree, typed, copies, sqlOf, binds }: Bound, members: U
   return shapes
 }
 
-async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared']) {
+async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared'], bytes: Binding | undefined) {
   const { written, given, outputs, parts, copies, outputsWith } = bound
   const { uses, passed, mayDrop, filters, readsChanges, choosesDeletes, passesTruncates } = bound.rewriter
   const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
@@ -264,7 +289,7 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
       outputs,
       widened,
       given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
-      bound.rewriter.parts.selected,
+      new Set([...bound.rewriter.parts.selected, ...outputs.flatMap((output, at) => partsIn(output, bytes?.outputs[at]))]),
     ),
     outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
     declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),

@@ -15,7 +15,7 @@ interface Source {
   readonly copies: readonly Copy[]
 }
 
-/** `widened` is what the query returns if its integer fields have fractions. `parts` is `PartUses.selected`. */
+/** `widened` is what the query returns if its integer fields have fractions. `parts` has the paths of recursive parts, by `keyOf`. */
 export function leavesIn(
   { members }: RecordParts,
   outputs: readonly Output[],

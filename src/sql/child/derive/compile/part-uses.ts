@@ -21,6 +21,8 @@ interface Held {
   readonly path: readonly string[]
   /** The name in the query from which an expression has taken it. Absent while it is only passed on. */
   readonly name?: Node | undefined
+  /** Whether it belongs to a query around the current one. */
+  readonly isOuter?: boolean
   /** Absent until it is compared with anything. */
   readonly isComparedWithText?: boolean
 }
@@ -29,7 +31,7 @@ const COMPARES = /^(compare_\w+|join|nullif|(list|array|struct)_(contains|has\w*
 const TAKES_BYTES = /^(hash|md5\w*|sha\d+|(to_)?(hex|base64)|decode|octet_length|typeof|create_sort_key)$/
 const IGNORES_PARTS = /^(operator_is(_not)?_null|exists|array_length|cardinality|map_(keys|contains))$/
 const CARRIES =
-  /^(column_ref|scalar|operator_(coalesce|try)|case_expr|if|nullif|greatest|least|row|union_value|struct_(pack|insert|update|concat|values))$/
+  /^(column_ref|positional_reference|scalar|first|last|any_value|min|max|operator_(coalesce|try)|case_expr|if|nullif|greatest|least|row|union_value|struct_(pack|insert|update|concat|values))$/
 const TAKES_ITEM = /^((list|array|struct|union)_(extract\w*|element|first|last|any_value|min|max|reduce)|map_extract_value|un(nest|list))$/
 const MAKES_LIST = /^((list|array|map)(?!_(to_|string_agg))(_\w+)?|element_at|flatten|apply|filter|repeat|\|\|)$/
 /** These stand for JSON text, text fields and bytes that are no parts. They are followed like parts, to find what a part meets. */
@@ -51,6 +53,8 @@ export class PartUses {
   readonly needingCopy: string[] = []
   /** Whether the bytes of a part are compared with a text field or with JSON. */
   comparesText = false
+  /** Whether a part is selected, or compared with JSON. DuckDB's types need not show that. */
+  asksForJson = false
   readonly #forms = new Map<UsedField, Map<Node | undefined, Set<Form>>>()
 
   /** `only` gives all expressions the same form. */
@@ -70,6 +74,7 @@ export class PartUses {
       if (typeof field.type === 'object') return { ...field, type: field.type.map(typed) }
       return forms.get(field) === 'bytes' ? { ...field, isDecoded: false } : field
     }
+    this.asksForJson ||= this.selected.size > 0
     this.comparesText &&= only !== 'json'
     this.sources = sources.map(source => ({ ...source, fields: source.fields.map(typed) }))
   }
@@ -80,7 +85,7 @@ export class PartUses {
     return namesIn([...this.needingText]).length === 0 && !this.needingCopy.some(isConverted)
   }
 
-  /** Returns the form that the column of a part has. */
+  /** Returns the form that the column of a part has. If that is bytes, `exposesBytes` checks that no use was missed. */
   #formOf({ part, path }: Held): Form {
     const uses = [...(this.#forms.get(part) ?? [])]
     if (uses.length > 0 && !uses.some(([, forms]) => forms.has('bytes'))) return 'json'
@@ -95,6 +100,7 @@ export class PartUses {
   #take(all: readonly Held[], form: Form): Held[] {
     for (const { part, name, isComparedWithText } of all.filter(isPart)) {
       this.comparesText ||= form === 'bytes' && isComparedWithText === true
+      this.asksForJson ||= form === 'json' && isComparedWithText === true
       const uses = this.#forms.get(part) ?? this.#forms.set(part, new Map()).get(part)!
       uses.set(name, (uses.get(name) ?? new Set<Form>()).add(form))
     }
@@ -112,9 +118,9 @@ export class PartUses {
         : [...given, ...leadingItemsOf(query).map(nameOf).slice(given.length)]
       return (query.children ?? []).flatMap((child, at) => this.#rowOf(child, tables, outer, at === 0 ? given : later))
     }
-    const [columns, scope, row]: [Held[], Held[], Held[]] = [[], [...outer], []]
+    const [columns, scope, row]: [Held[], Held[], Held[]] = [[], outer.map(held => ({ ...held, isOuter: true })), []]
     for (const table of tablesIn(query.from_table!)) {
-      const held = this.#tableOf(table, tables, scope)
+      const held = this.#tableOf(table, tables, scope).map(one => ({ ...one, isOuter: false }))
       columns.push(...held)
       scope.push(...held, ...within(aliasOf(table), held))
     }
@@ -177,6 +183,8 @@ export class PartUses {
   #valueOf(node: Node, scope: readonly Held[]): Held[] {
     // In `child.hex()`, the first argument is in the name of the function.
     const named = namesIn([node]).flatMap(names => names.reduce((all, name) => this.#below(all, name, node), [...scope]))
+    // `ARRAY(SELECT …)` takes its column by place, which may be that of any column.
+    if (node.class === 'POSITIONAL_REFERENCE') named.push(...this.#below(underAnyName(scope.filter(({ isOuter }) => isOuter !== true))))
     // A name that may mean a part does not count as bytes, because it may hide or rename other columns.
     const meant = named.some(isPart) ? named.filter(one => one.part !== bytes.part || one.path.length > 0) : named
     let held: Held[] = meant.map(one => ({ ...one, name: one.name ?? node }))
@@ -190,7 +198,7 @@ export class PartUses {
       const value = isLambda(operand) ? within('*', this.#valueOf(operand['expr'] as Node, inner)) : this.#valueOf(operand, scope)
       const isCondition = /^(case_expr|if)$/.test(kind) && at % 2 === 0 && at < operands.length - 1
       const isIndex = /^(array|list|map)_extract/.test(kind) && at > 0
-      const step = /^row$|_zip$/.test(kind) ? `#${at + 1}` : operand.alias
+      const step = /^row$|_zip$/.test(kind) ? `#${at + 1}` : memberNameOf(node, operand)
       if (isLambda(operand) && /transform|apply/.test(kind)) held = value
       else if (kind === 'nullif' && at === 1 && !held.some(isPart)) this.#resultOf('compare_equal', node, [...held, ...value])
       else if (!isCondition && !isIndex) held.push(...(step ? within(step, kind.endsWith('_zip') ? this.#below(value) : value) : value))
@@ -245,6 +253,14 @@ function partsIn(fields: readonly UsedField[]): Held[] {
 
 function within(step: string, all: readonly Held[]): Held[] {
   return all.map(held => ({ ...held, path: [folded(step), ...held.path] }))
+}
+
+/** Returns the name that an operand gives to a member of a struct. */
+function memberNameOf(node: Node, operand: Node): string | undefined {
+  if (!/^struct_(pack|insert|update)$/i.test(node.function_name ?? '')) return operand.alias
+  const at = argumentsOf(node).indexOf(operand)
+  const isStruct = at === 0 && folded(node.function_name!) !== 'struct_pack'
+  return isStruct ? undefined : ((node['arguments'] as { name?: string }[])[at]?.name ?? nameOf(operand))
 }
 
 /** For columns that are renamed by their places, which are not known here. */
