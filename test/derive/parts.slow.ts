@@ -124,6 +124,8 @@ test('uses of recursive parts', async t => {
       'EXISTS (SELECT child INTERSECT SELECT raw)': false,
       "hex(child || raw) = '08020802'": false,
       'coalesce(child, raw)::VARCHAR = raw::VARCHAR': false,
+      'nullif(child, raw)::VARCHAR IS NULL': false,
+      "(coalesce(child, raw) ->> 'id') = '2'": false,
       "(raw || name || child) LIKE '%}'": false,
       "nullif(child, raw) IS NULL AND (child ->> 'id') = '2'": false,
       "list_zip(kids, [raw])[1][1]::VARCHAR LIKE '{%'": false,

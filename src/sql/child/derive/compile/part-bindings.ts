@@ -19,8 +19,8 @@ export function exposesBytes(binding: Binding, json: Binding, isCopied: (at: num
   const isRaw = ({ name, type }: Output): boolean => /^(key|value)$/i.test(name) && type.toString() === 'BLOB'
   const expected = printsOfBytes(json)
   for (const inputs of printsOfBytes(binding)) {
-    // A part that is mixed with other bytes, as in `coalesce(child, raw)::VARCHAR`, is printed with them.
-    const at = expected.findIndex(others => others.every(input => inputs.includes(input)))
+    // A part that is mixed with other bytes, as in `coalesce(child, raw)::VARCHAR`, is printed with them. An input without a name may be any.
+    const at = expected.findIndex(others => inputs.includes('') || others.every(input => inputs.includes(input)))
     if (at < 0) return true
     expected.splice(at, 1)
   }
