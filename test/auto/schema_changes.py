@@ -494,10 +494,16 @@ class ProtobufChanges(Changes, Protobuf):
             return {**known, "fields": [self.field_reader(field, own.get(field["number"]), use) for field in fields]}
         if kinds == ("enum", "enum"):
             return {**known, "symbols": dict(sorted({**written["symbols"], **known["symbols"]}.items()))}
+        # The library would cut a number of 64 bits to an enum's 32.
+        if use == "newer" and kinds[0] == "enum" and kinds[1] in ("long", "uint64"):
+            return {**written, "shown_as": known}
         # A number is not cut to a narrower type. To an older one, that applies only among those that are BIGINT.
         pattern = r"int|long|fixed" if use == "newer" else r"^(?!uint64).*(int|long|fixed)"
         is_kept = all(re.search(pattern, kind) for kind in kinds) or (use == "newer" and kinds[0] == "boolean")
         return written if is_kept else known
+
+    def plain(self, type, value):
+        return super().plain(type.get("shown_as", type), value)
 
     def field_reader(self, field, written, use):
         if written is None:

@@ -33,7 +33,9 @@ test('changes of the schema of a source', async t => {
     const [first, second] = [orders(['null', card]), orders(['null', cash, card])]
     const rows = (sql: string) => run(sql, first(0, 1, 'a'), second(1, 2, 'visa'), second(2, 0), second(3, 1, 7))
     assert.deepEqual(await rows("SELECT id FROM t WHERE payment.brand = 'visa'"), ['{"id":1}', '2 type payment'])
-    assert.deepEqual(await rows('SELECT id FROM t WHERE payment IS NULL'), ['{"id":2}', '2 type payment'])
+    assert.deepEqual(await rows('SELECT id FROM t WHERE payment IS NULL'), ['{"id":2}'])
+    assert.deepEqual(await rows('SELECT id FROM t WHERE payment IS NOT NULL'), ['{"id":1}', '{"id":3}'])
+    assert.deepEqual(await rows("SELECT id FROM t WHERE payment IS NULL OR payment.brand = ''"), ['{"id":2}', '2 type payment'])
     assert.deepEqual(await rows('SELECT payment.brand FROM t'), ['{"brand":"visa"}', '{"brand":null}', '2 type payment.brand'])
     assert.deepEqual(await rows("SELECT payment ->> 'brand' AS b FROM t"), ['{"b":"visa"}', '{"b":null}', '2 type payment'])
     assert.deepEqual(await rows('SELECT id + 0 AS id FROM t'), ['{"id":1}', '{"id":2}', '{"id":3}'])
@@ -48,6 +50,75 @@ test('changes of the schema of a source', async t => {
     const sql = 'SELECT list_transform(payment, lambda p: upper(p.brand)) AS b FROM t'
     const lists = await run(sql, first(0, 1, 'a', 0), second(1, 3, 1, 'b', 0, 1, 'c', 0), second(2, 2, 1, 'd', 2, 7, 0))
     assert.deepEqual(lists, ['{"b":["B",null,"C"]}', '1 type payment'])
+  })
+
+  await t.test('a text that fails its record is no reason to reject it, but another text is', async () => {
+    const [first, second] = [[card], [card, cash]].map(types =>
+      avro(record('Order', { tag: record('Tag', { brand: 'string' }), payment: ['null', ...types] })),
+    )
+    const rows = (where: string) => run(`SELECT 1 AS n FROM t WHERE ${where}`, first('a', 1, 'a'), second('a', 2, 7), second('b', 2, 7))
+    assert.deepEqual(await rows("(payment ->> 'brand') = 'x'"), ['0 type payment', '1 type payment'])
+    assert.deepEqual(await rows("(payment ->> 'brand') = 'x' AND (tag ->> 'brand') = 'b'"), ['1 type payment'])
+  })
+
+  await t.test('a value of a new type inside an object, a map or a list is part of its text', async () => {
+    const [first, second] = [[], ['int']].map(more => orders(record('P', { k: 'int', u: ['null', 'string', ...more] })))
+    const sql = "SELECT payment ->> 'u' AS u FROM t WHERE (payment ->> 'k') = '2'"
+    assert.deepEqual(await run(sql, first(0, 1, 0), second(1, 2, 2, 5)), [JSON.stringify({ u: '{"int":5}' })])
+    const [texts, mixed] = ['string', ['string', 'long']].map(values => orders({ type: 'map', values }))
+    const map = mixed(1, 2, 'page', 0, 'b', 'n', 1, 5, 0)
+    assert.deepEqual(await run("SELECT payment ->> 'page' AS p FROM t", texts(0, 0), map), ['{"p":"b"}'])
+    const [cards, both] = [card, [card, cash]].map(items => orders({ type: 'array', items }))
+    const rows = (query: string) => run(query, cards(0, 1, 'a', 0), both(1, 2, 0, 'b', 1, 7, 0))
+    assert.deepEqual(await rows('SELECT e FROM t, unnest(payment) u(e)'), ['{"e":{"brand":"b"}}', '{"e":{"Cash":{"till":7}}}'])
+    assert.deepEqual(await rows('SELECT len(payment) AS n FROM t'), ['{"n":2}'])
+    assert.deepEqual(await rows('SELECT e.brand FROM t, unnest(payment) u(e)'), ['0 type payment.brand'])
+    assert.deepEqual(await rows("SELECT id FROM t, unnest(payment) u(e) WHERE e.brand = 'x'"), ['0 type payment'])
+  })
+
+  await t.test('a long beside a double is not rounded', async () => {
+    const large = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('8280808080808020')])
+    const [first, second] = [[], ['long']].map(more => orders(['null', 'double', ...more]))
+    const rows = (sql: string) => run(sql, first(0, 0), second(1, 2, 5), large(second(2, 2)))
+    assert.deepEqual(await rows('SELECT payment AS p FROM t'), ['{"p":5}', '{"p":9007199254740993}'])
+    assert.deepEqual(await rows('SELECT payment + 1 AS p FROM t'), ['{"p":6.0}', '1 type payment'])
+    const [struct, wider] = [[], ['long']].map(more => orders(['double', 'string', ...more]))
+    assert.deepEqual(await run('SELECT payment AS p FROM t', struct(0, 1, 'a'), large(wider(1, 2))), [
+      '{"p":{"double":null,"string":null,"long":9007199254740993}}',
+    ])
+  })
+
+  await t.test("a newer writer's bytes get no other meaning", async () => {
+    const [text, bytes, decimal] = ['string', 'bytes', { type: 'bytes', logicalType: 'decimal', precision: 9, scale: 2 }].map(orders)
+    const copy = 'SELECT payment AS p FROM t'
+    assert.deepEqual(await run(copy, text(0, 'a'), decimal(1, '1')), ['{"p":0.49}'])
+    assert.deepEqual(await run(copy, decimal(0, '1'), orders('string')(1, '12.50')), ['{"p":"12.50"}'])
+    const invalid = Buffer.concat([bytes(2, 2), bytesOf('fffe')])
+    for (const sql of [copy, "SELECT payment AS p FROM t WHERE payment = 'b'"])
+      assert.deepEqual(await run(sql, text(0, 'a'), bytes(1, 'b'), invalid), ['{"p":"b"}', '1 type payment'])
+    const [first, second] = ['string', 'bytes'].map(type => proto(`message M { ${type} s = 1; }`))
+    for (const sql of ['SELECT s FROM t', "SELECT s FROM t WHERE s = 'ü'"])
+      assert.deepEqual(await run(sql, first('0a0161'), second('0a02c3bc'), second('0a02fffe')), ['{"s":"ü"}', '1 type s'])
+  })
+
+  await t.test('a number that replaces a Protobuf enum is not cut, and neither is the reverse', async () => {
+    const typed = (type: string) => proto(`message M { ${type} e = 1; } enum E { U = 0; X = 1; N = -1; }`)
+    const [known, minusOne] = [typed('E')('0801'), '08ffffffffffffffffff01']
+    const rows = (type: string, ...values: string[]) => run('SELECT e FROM t', known, ...values.map(typed(type)))
+    assert.deepEqual(await rows('int64', '0801', '08818080808020', minusOne), ['{"e":"X"}', '{"e":"1099511627777"}', '{"e":"N"}'])
+    assert.deepEqual(await rows('uint64', minusOne), ['{"e":"18446744073709551615"}'])
+    assert.deepEqual(await rows('uint32', '08ffffffff0f'), ['{"e":"4294967295"}'])
+    assert.deepEqual(await rows('sint32', '0801'), ['{"e":-1}'])
+    assert.deepEqual(await run("SELECT e FROM t WHERE e = 'X'", known, ...['0801', '08818080808020'].map(typed('int64'))), ['{"e":"X"}'])
+    assert.deepEqual(await run('SELECT e FROM t', typed('uint32')('0801'), typed('E')(minusOne)), ['{"e":"N"}'])
+    assert.deepEqual(await run('SELECT e FROM t', typed('sint32')('0801'), typed('bool')('0801')), ['{"e":true}'])
+  })
+
+  await t.test('a Protobuf field is followed to another number if its old one has another wire type now', async () => {
+    const first = proto('message M { string s = 1; int32 n = 2; }')('0a0161 1005')
+    const shifted = proto('message M { string s = 1; string note = 2; int32 n = 3; }')('0a0162 120178 1806')
+    const swapped = proto('message M { int32 n = 1; string s = 2; }')('0807 120163')
+    assert.deepEqual(await run('SELECT s, n FROM t WHERE n > 0', first, shifted, swapped), ['{"s":"b","n":6}', '{"s":"c","n":7}'])
   })
 
   await t.test('a branch keeps its name when it is renamed or widened, or becomes the only one', async () => {

@@ -81,8 +81,11 @@ export function matchBranches(
   ]
   const matches = matchedBy(rules, written, read)
   if (!merges) return matches
+  // In a struct, a newer writer's number keeps a field of its own if that of another branch might round it.
+  const keepsExact = reader.queried === 'newer' && read.length > 1
+  const isRounded = (from: LayoutType, to: LayoutType): boolean => keepsExact && (from === 'long' || to === 'float')
   for (const own of written.filter(branch => !matches.has(branch) && branch[1] === baseOf(branch[1], writer))) {
-    const shared = read.find(([, to]) => isPromoted(own[1], to))
+    const shared = read.find(([, to]) => isPromoted(own[1], to) && !isRounded(own[1], to))
     if (shared !== undefined) matches.set(own, shared)
   }
   return matches

@@ -92,6 +92,7 @@ class Resolver {
   /** `field` is the key of the reader's Avro field that has the type: `<index in types> <name>`, or empty at the top level. */
   #type(written: LayoutType, read: LayoutType, field = ''): LayoutType {
     const [from, to] = [resolved(written, this.#writer), resolved(read, this.#reader)]
+    const isAvro = this.#writer.format === 'avro'
     if (this.#indexes.size > pairsMax) return this.#copy(written, this.#writer)
     if (kindOf(from) === 'union' || kindOf(to) === 'union')
       return this.#isEarlier ? this.#earlierUnion(written, read) : this.#union(written, read, field)
@@ -101,16 +102,19 @@ class Resolver {
       if (from[0] === 'map' && to[0] === 'map') return ['map', this.#type(from[1], to[1]), this.#type(from[2], to[2], field)]
       if (from[0] === 'enum' && to[0] === 'enum') return this.#indexOf(pair, () => this.#enum(from, to, read as number))
       if (from[0] === 'record' && to[0] === 'record') {
-        const isAvro = this.#writer.format === 'avro'
         return this.#indexOf(pair, index => [
           'record',
           isAvro ? this.#record(written as number, read as number, index) : this.#message(from, to),
         ])
       }
     }
-    const isReinterpreted =
-      this.#writer.format === 'avro' ? readsAvroAs(from, to) : readsProtobufAs(from, to) && (!this.#isWriterNewer || keepsValues(from, to))
-    return isReinterpreted ? this.#copy(read, this.#reader) : this.#copy(written, this.#writer)
+    if (!(isAvro ? readsAvroAs(from, to) : readsProtobufAs(from, to))) return this.#copy(written, this.#writer)
+    if (!this.#isWriterNewer || (isAvro ? keepsAvroValues(from, to) : keepsProtobufValues(from, to))) return this.#copy(read, this.#reader)
+    // The reader's type shows only some of these values, so each is checked.
+    if (from === 'bytes' && to === 'string') return 'utf8'
+    if (typeof to !== 'string' && to[0] === 'enum' && (from === 'int64' || from === 'uint32' || from === 'uint64'))
+      return this.#indexOf(`${from} ${read as number}`, () => ['enum', to[1], to[2]!, from])
+    return this.#copy(written, this.#writer)
   }
 
   #enum([, symbols, numbers]: EnumType, [, known, knownNumbers]: EnumType, read: number): EnumType {
@@ -214,15 +218,14 @@ class Resolver {
     const byNumber = new Map(fields.map(field => [field[2], field]))
     const numberOf = new Map(fields.map(([name, , number]) => [name, number]))
     const numbers = new Set(written.map(field => field[2]))
-    // A query follows a field that a newer writer has given another number, unless the old number is still in use.
-    const isTaken = (name: string, own: number | undefined): boolean =>
-      numberOf.has(name) && (!this.#isWriterNewer || (numberOf.get(name) !== own && numbers.has(numberOf.get(name))))
+    // A query follows a field that a newer writer has given another number, unless it can read the field that now has the old number.
+    const isReadable = (field: LayoutField): boolean => byNumber.has(field[2]) && this.#canRead(field, byNumber.get(field[2])!)
+    const readable = new Set(written.filter(isReadable).map(field => field[2]))
+    const isTaken = (name: string): boolean => numberOf.has(name) && (!this.#isWriterNewer || readable.has(numberOf.get(name)))
     const kept = written.map((field): LayoutField => {
       const [name, type, ...wire] = field
-      const read = byNumber.get(wire[0])
-      const matched = read === undefined ? null : this.#field(field, read)
-      if (matched !== null) return matched
-      const own = [isTaken(name, wire[0]) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer)] as const
+      if (readable.has(wire[0])) return this.#field(field, byNumber.get(wire[0])!)
+      const own = [isTaken(name) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer)] as const
       // A member of a oneof that the query does not know replaces none that it knows.
       return this.#isWriterNewer ? [...own, wire[0]!, wire[1]!] : [...own, ...wire]
     })
@@ -235,12 +238,15 @@ class Resolver {
     return [...kept, ...added.map(([name, type, number, mode]): LayoutField => [name, this.#copy(type, this.#reader), number!, mode!])]
   }
 
-  /** Returns null if the reader would treat the field as unknown. */
-  #field([, from, number, mode, oneof]: LayoutField, [name, to, , readMode]: LayoutField): LayoutField | null {
+  /** Returns false if the reader would treat the field as unknown. */
+  #canRead([, from, , mode]: LayoutField, [, to, , readMode]: LayoutField): boolean {
+    const isSameWire = wireOf(kindOf(resolved(itemOf(from), this.#writer))) === wireOf(kindOf(resolved(itemOf(to), this.#reader)))
+    return isSameWire && (mode === 'group') === (readMode === 'group') && (mode !== 'packed' || to !== itemOf(to))
+  }
+
+  #field([, from, number, mode, oneof]: LayoutField, [name, to, , readMode]: LayoutField): LayoutField {
     const [fromItem, toItem] = [itemOf(from), itemOf(to)]
     const kinds = [kindOf(resolved(fromItem, this.#writer)), kindOf(resolved(toItem, this.#reader))] as const
-    if (wireOf(kinds[0]) !== wireOf(kinds[1]) || (mode === 'group') !== (readMode === 'group') || (mode === 'packed' && to === toItem))
-      return null
     if ((kinds[0] === 'map') !== (kinds[1] === 'map')) return [name, this.#copy(from, this.#writer), number!, mode!]
     const item = this.#type(fromItem, toItem)
     if (to !== toItem) return [name, ['array', item], number!, from === fromItem && mode !== 'group' ? 'optional' : mode!]
@@ -307,9 +313,17 @@ function isMessage(kind: string): boolean {
   return wireOf(kind) === wireTypes.length && kind !== 'string' && kind !== 'bytes'
 }
 
-/** Whether the reader's Protobuf type can show every value of the writer's: a text as bytes, a symbol or a boolean as a number, or the reverse. */
-function keepsValues(from: InlineType, to: InlineType): boolean {
-  const kinds = [kindOf(from), kindOf(to)] as const
-  if (wireOf(kinds[0]) === wireTypes.length) return !kinds.some(isMessage)
-  return kinds[1] !== 'boolean' && (kinds.includes('enum') || kinds[0] === 'boolean')
+/** Whether the reader's type can show every value of the writer's, given `readsAvroAs`: a time as its number or text, or a text as bytes. */
+function keepsAvroValues(from: InlineType, to: InlineType): boolean {
+  return to === 'int' || to === 'long' || (avroBaseOf(from) === 'string' && (to === 'string' || to === 'bytes'))
+}
+
+/** The same, given `readsProtobufAs`: a text as bytes, a symbol or a boolean as a number, or an int32 as a symbol. */
+function keepsProtobufValues(from: InlineType, to: InlineType): boolean {
+  const kind = kindOf(to)
+  if (from === 'string') return to === 'bytes'
+  if (from === 'int32') return kind === 'enum'
+  if (from === 'boolean') return !kind.startsWith('sint')
+  if (typeof from === 'string' || from[0] !== 'enum') return false
+  return kind.startsWith('int') || (kind.startsWith('uint') && from[2]!.every(number => number >= 0))
 }

@@ -135,13 +135,13 @@ class AvroCodec implements Codec {
   /** All branches fill the same column. It is NULL for the branch null, and for a branch that it cannot hold. */
   #merged(fields: readonly ColumnField[], path: ColumnPath): Part {
     const site = this.#site
-    const branches = fields.map(([, type]) => this.#part(type, path))
+    const branches = fields.map(([, type]) => site.exact(() => this.#part(type, path)))
     const leaves = [...new Map(branches.flatMap(branch => branch.leaves).map(leaf => [leaf.values, leaf])).values()]
     const reads = branches.map((branch, index): Part['read'] => {
       const own = new Set(branch.leaves.map(({ values }) => values))
       const others = leaves.filter(({ values }) => !own.has(values))
-      const level = own.size === 0 ? Math.max(0, path.length - 1) : path.length
       const isLost = fields[index]![1][0] === 'none'
+      const level = isLost || fields[index]![1] === 'null' ? Math.max(0, path.length - 1) : path.length
       return (row, repetition) => {
         if (isLost) site.lose(path, 'type')
         setNulls(others, row, repetition, level)

@@ -70,7 +70,7 @@ export function skipAvro(input: WireInput, layout: Layout, reference: LayoutType
 
 function skipScalar(input: WireInput, layout: Layout, type: string): void {
   if (type === 'string') input.takeText(readInt(input))
-  else if (type === 'bytes') input.take(readInt(input))
+  else if (type === 'bytes' || type === 'utf8') input.take(readInt(input))
   else if (type === 'rest') input.take(input.end - input.at)
   else if (type === 'int' || type === 'date') readInt(input)
   else if (type === 'boolean') readBoolean(input)

@@ -107,7 +107,7 @@ export class AvroPrinter extends DocumentPrinter {
         for (input.spend(count); count > 0; count--) {
           key?.(depth)
           if (key !== null) out.byte(colon)
-          item(depth + 1)
+          this.member('*', item, depth + 1)
           out.byte(comma)
         }
       }

@@ -164,7 +164,9 @@ export abstract class DocumentPrinter {
   protected scalar(type: LeafKind, read: Read, partOf: (path: ColumnPath) => Part): Print {
     const [own, other] = [leafTypeOf(type), this.#typeOf(read)]
     const wider = other !== undefined && (typeof other === 'string' || other[0] === 'decimal') && joinedType(own, leafTypeOf(other))
-    const { read: readPart, leaves } = partOf([wider || own])
+    // A newer writer's integer keeps its digits, also where it shares a DOUBLE with another branch of its union.
+    const keepsDigits = own === 'long' && this.layout.queried === 'newer'
+    const { read: readPart, leaves } = partOf([(!keepsDigits && wider) || own])
     const [column, nanos] = [leaves[0]!.column, leaves[1]?.column]
     const { site, input, out } = this
     // An empty date or text is no time, so null loses nothing.

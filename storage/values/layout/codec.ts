@@ -3,6 +3,7 @@
  * maps it onto the columns of one table. A *codec* is a column layout compiled into a tree of *parts*. Each part reads its bytes into leaf
  * columns (*leaves*), and prints the same bytes from them. Each format builds its own trees.
  */
+import { isText } from '../json/json-syntax.ts'
 import type { LeafType, LeafValues } from '../leaf-column.ts'
 import { PrintedBytes } from '../printed-bytes.ts'
 import type { ColumnPath } from '../value-fields.ts'
@@ -64,6 +65,7 @@ export class Site {
   readonly #symbols: Symbols[] = []
   readonly #leafOf: (type: LeafType, path: ColumnPath) => LeafValues
   #items = 0
+  #isExact = false
 
   constructor(layout: Layout, { enums }: Pick<ColumnLayout, 'enums'>, leafOf: (type: LeafType, path: ColumnPath) => LeafValues) {
     this.layout = layout
@@ -80,9 +82,33 @@ export class Site {
   /** Makes a part with one leaf, whose column may have a wider type. */
   scalar(type: LeafKind, path: ColumnPath, make: (leaf: LeafCursor) => Part): Part {
     const leaf = this.leaf(type, path)
+    if (type === 'utf8') return this.#checkedText(make(leaf), path)
     if (!needsConversion(leaf.values.type, leafTypeOf(type))) return make(leaf)
     const narrow = new LeafCursor(narrowLeaf(leafTypeOf(type)))
-    return widened(make(narrow), narrow, leaf, this.input, () => this.lose(path))
+    return widened(make(narrow), narrow, leaf, this.input, this.#isExact, () => this.lose(path))
+  }
+
+  /** Makes a part whose DOUBLE columns lose an integer instead of rounding it. */
+  exact(make: () => Part): Part {
+    const before = this.#isExact
+    this.#isExact = true
+    const part = make()
+    this.#isExact = before
+    return part
+  }
+
+  /** `part` reads a length and so many bytes. */
+  #checkedText(part: Part, path: ColumnPath): Part {
+    const { input } = this
+    const read: Part['read'] = (row, repetition) => {
+      const { at } = input
+      input.varint()
+      const start = input.at
+      input.at = at
+      part.read(row, repetition)
+      if (!isText(input.bytes, start, input.at)) this.lose(path, 'type')
+    }
+    return { ...part, read }
   }
 
   /** Makes a part that stores `value` for each row, and neither reads nor prints bytes of it. */

@@ -6,8 +6,8 @@ import type { AvroDeclared, ProtoDeclared } from '../declared/declared-types.ts'
 
 export type LayoutFormat = 'avro' | 'protobuf'
 
-/** Both formats have these. */
-export type SharedScalar = 'boolean' | 'float' | 'double' | 'string' | 'bytes'
+/** Both formats have these. Only schema resolution makes `utf8`: bytes that are a text if they are valid UTF-8, and else a lost value. */
+export type SharedScalar = 'boolean' | 'float' | 'double' | 'string' | 'bytes' | 'utf8'
 /** `millis` and `micros` are timestamps. `rest` is all further bytes, without a length. */
 export type AvroScalar = SharedScalar | 'null' | 'int' | 'long' | 'date' | 'millis' | 'micros' | 'rest' | AvroDeclared
 /** `timestamp` is google.protobuf.Timestamp. */
@@ -15,8 +15,8 @@ export type ProtoScalar = SharedScalar | `${'int' | 'uint' | 'sint' | 'fixed' | 
 
 /** A record of Avro or a message of Protobuf, with its fields in the order of the schema. */
 export type RecordType = readonly ['record', fields: readonly LayoutField[]]
-/** In Avro, the number of a symbol is its index. */
-export type EnumType = readonly ['enum', symbols: readonly string[], numbers?: readonly number[]]
+/** In Avro, the number of a symbol is its index. Schema resolution sets `written` if the values have a wider type than an enum's int32. */
+export type EnumType = readonly ['enum', symbols: readonly string[], numbers?: readonly number[], written?: 'int64' | 'uint32' | 'uint64']
 
 export type InlineType =
   | AvroScalar

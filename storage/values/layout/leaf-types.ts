@@ -12,6 +12,7 @@ const leafTypes: Readonly<Record<AvroScalar | ProtoScalar | 'enum' | 'fixed' | '
   float: 'float',
   double: 'double',
   string: 'string',
+  utf8: 'string',
   enum: 'string',
   bytes: 'binary',
   rest: 'binary',

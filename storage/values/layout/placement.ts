@@ -25,6 +25,9 @@ export function place(layout: Layout, schema: ValueSchema, parent: FieldNode, ze
   return new Placer(layout, schema, zeroOf).placeRoot(parent)
 }
 
+/** The only member of a struct of which the query of a derived topic asks only whether it is there. Stored plans have this name. */
+export const noMemberName = '__bayou_none'
+
 const timeField = 'time'
 /** Maximum number of fields below the top level. A type can be used many times, so a small schema can expand to very many. */
 const fieldsMax = 20_000
@@ -91,7 +94,10 @@ class Placer {
     const fields = branches.map(([name, type], at): ColumnField => {
       if (type === 'null') return [name, type]
       const hasColumn = at === main || (!unresolved.includes(at) && fits(type))
-      return [name, (hasColumn ? this.#type(type, node) : null) ?? ['none', { type }]]
+      const none: ColumnType = ['none', { type }]
+      // A record without columns still makes the struct present.
+      if (!hasColumn && node.type === 'struct' && node.byField.has(noMemberName)) return [name, ['record', [[name, none]]]]
+      return [name, (hasColumn ? this.#type(type, node) : null) ?? none]
     })
     return ['merged', fields]
   }

@@ -10,10 +10,13 @@ interface EnumSymbol {
 export class Symbols {
   /** Whether no two numbers have the same text. An imported schema can have any symbols. */
   readonly isDistinct: boolean
+  /** As in `EnumType`. */
+  readonly written: EnumType[3]
   readonly #byNumber = new Map<number, Uint8Array>()
   readonly #byHash = new Map<number, EnumSymbol[]>()
 
-  constructor([, names, numbers]: EnumType) {
+  constructor([, names, numbers, written]: EnumType) {
+    this.written = written
     this.isDistinct = new Set(names).size === names.length && names.every(name => name.isWellFormed() && !/^-?\d+$/.test(name))
     for (const [index, name] of names.entries()) {
       const symbol = { text: new TextEncoder().encode(name), number: numbers?.[index] ?? index }

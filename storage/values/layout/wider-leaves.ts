@@ -26,7 +26,7 @@ export function narrowLeaf(type: LeafType): LeafColumn {
 }
 
 /** Adapts `part`, whose only leaf is `narrow`, to the leaf `wide`. The result calls `lose` for a value that `wide` cannot hold. */
-export function widened(part: Part, narrow: LeafCursor, wide: LeafCursor, input: WireInput, lose: () => void): Part {
+export function widened(part: Part, narrow: LeafCursor, wide: LeafCursor, input: WireInput, isExact: boolean, lose: () => void): Part {
   const { column } = narrow
   const factor = factorOf(column.type, wide.values.type)
   return {
@@ -35,7 +35,7 @@ export function widened(part: Part, narrow: LeafCursor, wide: LeafCursor, input:
       part.read(0, 0)
       const entry = wide.column.entry(row, repetition)
       input.doubt()
-      if (column.levels[0] === 1 && store(column, wide.column, entry, factor)) return
+      if (column.levels[0] === 1 && store(column, wide.column, entry, factor, isExact)) return
       wide.column.setNull(entry, wide.depth - 1)
       if (column.levels[0] === 1) lose()
     },
@@ -57,11 +57,12 @@ function factorOf(narrow: LeafType, wide: LeafType): bigint {
   return narrow === 'date' ? microsPerDay : 10n ** BigInt(scaleOf(wide) - scaleOf(narrow))
 }
 
-/** Returns false if the wide column cannot hold the value. */
-function store(narrow: LeafColumn, wide: LeafColumn, entry: number, factor: bigint): boolean {
+/** Returns false if the wide column cannot hold the value. A DOUBLE rounds an integer, unless `isExact` is set. */
+function store(narrow: LeafColumn, wide: LeafColumn, entry: number, factor: bigint, isExact: boolean): boolean {
   if (wide.type !== 'double') return setInteger(wide, entry, integerAt(narrow, 0) * factor)
   words[0] = narrow.words[0]!
   const value = narrow.type === 'float' ? singles[0]! : Number(integerAt(narrow, 0))
+  if (isExact && narrow.type !== 'float' && BigInt(value) !== integerAt(narrow, 0)) return false
   doubles[0] = value
   wide.setWords(entry, words[0], words[1]!)
   return true

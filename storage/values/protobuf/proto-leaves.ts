@@ -92,15 +92,23 @@ function scalar(site: Site, type: string, leaf: LeafCursor): Pair {
 export function protoEnum(site: Site, index: number, leaf: LeafCursor): Part {
   const { input } = site
   const symbols = site.symbols(index)
+  const { written } = symbols
   return {
     leaves: [leaf],
     read: (row, repetition) => {
       const number = readInt(input)
       if (!symbols.isDistinct) input.doubt()
-      setSymbol(input, leaf, row, repetition, symbols.textOf(number) ?? Buffer.from(String(number)))
+      const isWide = written !== undefined && (input.high !== number >> 31 || (number < 0 && written !== 'int64'))
+      const text = isWide ? Buffer.from(digitsOf(number, input.high, written)) : symbols.textOf(number)
+      setSymbol(input, leaf, row, repetition, text ?? Buffer.from(String(number)))
     },
     print: () => putInt(site, symbols.next(leaf, true)),
   }
+}
+
+function digitsOf(low: number, high: number, type: string): string {
+  const value = (BigInt(high) << 32n) | BigInt(low >>> 0)
+  return String(type === 'int64' ? value : BigInt.asUintN(64, value))
 }
 
 /** Reads an int32. Like the Protobuf libraries, it drops the bits beyond 32. */

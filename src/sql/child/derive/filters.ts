@@ -3,8 +3,8 @@
  * often have one field with different types, and a query picks its kind in the WHERE.
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
-import { rowName, sourceName } from '../../derive/plan.ts'
-import type { SourceShape } from '../../derive/plan.ts'
+import { rowName, sourceName, textsName } from '../../derive/plan.ts'
+import type { FieldPath, SourceShape } from '../../derive/plan.ts'
 import { startsWith } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { folded } from '../../sql-text.ts'
@@ -43,21 +43,22 @@ export function filtersOf(
 /** Tells the rejected records of one file. */
 export class Rejections {
   readonly #connection: DuckDBConnection
-  readonly #filters: NonNullable<SourceShape['filters']>
+  readonly #shape: SourceShape
   readonly #over: (statement: string) => string
   readonly #rejected = new Map<string, ReadonlySet<unknown>>()
 
   /** `over` makes a statement read the file. */
-  constructor(connection: DuckDBConnection, { filters = [] }: SourceShape, over: (statement: string) => string) {
+  constructor(connection: DuckDBConnection, shape: SourceShape, over: (statement: string) => string) {
     this.#connection = connection
-    this.#filters = filters
+    this.#shape = shape
     this.#over = over
   }
 
-  /** Returns those of some rows of the file that no condition rejects which reads none of `columns`. */
-  async without(rows: readonly number[], columns: readonly Column[]): Promise<readonly number[]> {
+  /** Returns those of some rows of the file that no condition rejects which reads none of `columns` and `texts`. */
+  async without(rows: readonly number[], columns: readonly Column[], texts: readonly FieldPath[]): Promise<readonly number[]> {
     const doubted = columns.map(({ names }) => names.map(folded))
-    for (const { rejects, paths } of this.#filters) {
+    for (const { rejects, paths } of this.#shape.filters ?? []) {
+      if (texts.some(text => rejects.includes(`${textsName}, '${this.#shape.texts!.findIndex(one => one === text)}'`))) continue
       if (paths.some(path => doubted.some(other => startsWith(path, other) || startsWith(other, path)))) continue
       if (!this.#rejected.has(rejects))
         this.#rejected.set(rejects, new Set((await this.#connection.runAndReadAll(this.#over(rejects))).getColumns()[0]))

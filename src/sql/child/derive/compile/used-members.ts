@@ -1,7 +1,7 @@
 /** Finds the members of objects that the expressions of a query use, wherever they take them: in lambdas, after subscripts, or from a CASE. */
+import { noMemberName } from '../../../../../storage/values/layout/placement.ts'
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
-import { hiddenPrefix } from '../../../derive/plan.ts'
 import type { SourceShape, UsedField } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
 import { isExtraction, isOperation, typeOf } from '../bound-plan.ts'
@@ -10,7 +10,7 @@ import { isFurther, itemOf, withItem } from '../typed-fields.ts'
 import { nodesOf } from '../tree.ts'
 
 /** A struct needs a member, also if the query only asks whether it is there. */
-const noMember: ValueField = { name: `${hiddenPrefix}none`, type: 'boolean', field: `${hiddenPrefix}none` }
+const noMember: ValueField = { name: noMemberName, type: 'boolean', field: noMemberName }
 
 /** A plan has types, but no paths. So an object is known by the names of its members, and objects that have the same are treated alike. */
 export class UsedMembers {

@@ -26,8 +26,8 @@ import type { StepRecords } from './step-records.ts'
 import { typedDocumentsOf } from './typed-documents.ts'
 import type { SourceOptions, TypedDocument } from './typed-documents.ts'
 
-/** Why a record has no document, or the field that cannot be taken from it. */
-export type DocumentFailure = AsBytesReason | 'size' | { readonly field: string }
+/** Why a record has no document, or the fields that cannot be taken from it. */
+export type DocumentFailure = AsBytesReason | 'size' | readonly (Copy | FieldText)[]
 
 /** Printed documents are kept for a second reader until they have so many bytes together. */
 const KEPT_BYTES_MAX = 12 * 1024 * 1024
@@ -98,8 +98,8 @@ export class Documents {
     const typed = new Map<number, TypedDocument>()
     let bySchema: Map<unknown, number[]> | undefined
     const lostIn = (lost: readonly string[] | undefined): DocumentFailure | undefined => {
-      const field = lost && paths.find(one => lost.some(other => needs(one, other)))?.path.join('.')
-      return field === undefined ? undefined : { field }
+      const fields = lost && paths.filter(one => lost.some(other => needs(one, other)))
+      return fields?.length ? fields : undefined
     }
     const read = (bytes: Uint8Array, start: number, end: number, hasRows: boolean): DocumentFailure | undefined =>
       reader.read(bytes, start, end, hasRows) ? undefined : 'malformed'
@@ -108,14 +108,14 @@ export class Documents {
       if (typeof found === 'number') return read(record.bytes, found, record.valueEnd, hasRows)
       if (typeof found === 'object') return read(record.bytes, ...found, hasRows)
       const printed = isPrinted(row) ? this.#print(record, row) : 'malformed'
-      if (printed === null) return lostIn(this.#lost.get(row)) ?? read(this.#out.bytes, this.#starts[row]!, this.#ends[row]!, hasRows)
+      if (printed === null) return read(this.#out.bytes, this.#starts[row]!, this.#ends[row]!, hasRows) ?? lostIn(this.#lost.get(row))
       if (printed !== 'json') return printed
       if (!typed.has(row)) {
         const rows = (bySchema ??= this.#bySchema(isPrinted)).get(found)!
         for (const [at, one] of typedDocumentsOf(this.#records, rows, this.#options, this.#isWanted).entries()) typed.set(rows[at]!, one)
       }
       const document = typed.get(row)!
-      return typeof document === 'string' ? document : (lostIn(document.lost) ?? read(document.json, 0, document.json.length, hasRows))
+      return typeof document === 'string' ? document : (read(document.json, 0, document.json.length, hasRows) ?? lostIn(document.lost))
     }
   }
 
@@ -174,10 +174,11 @@ function selectionOf(whole: readonly FieldPath[], lists: readonly FieldPath[], d
   }
 }
 
-/** Whether reading a field needs the lost one. A value of a type that the query's schema lacks can still be copied as a whole. */
+/** Whether reading a field needs the lost one. A value of a type that the query's schema lacks can be copied, or be a part of a text. */
 function needs(field: Copy | FieldText, lost: string): boolean {
   const [path, isUnresolved] = [field.path.join('.'), lost.endsWith(`.${unresolvedName}`)]
   const other = (isUnresolved ? lost.slice(0, lost.lastIndexOf('.')) : lost).replaceAll('.*', '')
   if (lost === '*' || path.startsWith(`${other}.`)) return true
-  return `${other}.`.startsWith(`${path}.`) && (!isUnresolved || 'form' in field)
+  if (!isUnresolved) return `${other}.`.startsWith(`${path}.`)
+  return 'form' in field && other === path && !lost.endsWith(`.*.${unresolvedName}`)
 }

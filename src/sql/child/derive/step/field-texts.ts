@@ -38,8 +38,8 @@ export class FieldTexts {
     }
     const paths = texts.filter(text => text !== null)
     const read = documents.readerOf(reader, paths, () => true)
-    const print = (): DocumentFailure | undefined => {
-      let failure: DocumentFailure | undefined
+    const print = (failure: DocumentFailure | undefined): DocumentFailure | undefined => {
+      if (typeof failure === 'string') return failure
       for (let at = 0; at < fields.length; at++) {
         const field = fields[at]!
         if (at > 0) out.ascii(separator)
@@ -47,7 +47,7 @@ export class FieldTexts {
         if (reader.hasControl(field)) return 'malformed'
         const { form } = texts[at]!
         if (form === 'json') add(field.start, field.end)
-        else if (!reader.findElements(field, bounds)) failure ??= { field: field.path }
+        else if (!reader.findElements(field, bounds)) failure = [...(failure ?? []), texts[at]!]
         if (form === 'count') out.ascii(String(bounds.length / 2))
         for (let index = 0; form === 'elements' && index < bounds.length; index += 2) {
           if (index > 0) out.ascii(elementSeparator)
@@ -60,7 +60,7 @@ export class FieldTexts {
     records.forEach((record, row) => {
       if (row >= records.count) return false
       const start = out.used
-      const failure = paths.length > 0 && record.valueStart >= 0 ? (read(record, row, false) ?? print()) : undefined
+      const failure = paths.length > 0 && record.valueStart >= 0 ? print(read(record, row, false)) : undefined
       if (failure !== undefined) this.failed.set(row, failure)
       if (!isText(out.bytes, start, out.used)) {
         const repaired = wellFormed(out.bytes.subarray(start, out.used))

@@ -7,6 +7,7 @@ import { hintFor } from '../../../../../storage/values/json-forms/hints.ts'
 import { valueLimits } from '../../../../../storage/values/layout/wire-input.ts'
 import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import type { DerivationStep, Failure } from '../../../derive/calls.ts'
+import type { FieldPath } from '../../../derive/plan.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { literal } from '../../../sql-text.ts'
 import { parsesJson } from './documents.ts'
@@ -166,7 +167,7 @@ export class Variants {
     for (const [at, row] of this.#texts?.failed.size ? rows.entries() : []) {
       const failure = this.#texts!.failed.get(row)
       if (typeof failure === 'object' && !skipped.has(at))
-        await this.#fail(typed, [at], failure.field, [...(misfits.get(at)?.keys() ?? [])])
+        await this.#fail(typed, [at], failure[0]!.path, [...(misfits.get(at)?.keys() ?? [])], failure)
     }
     const kindOf = (at: number): string => JSON.stringify(Array.from(misfits.get(at)!, pair => pair.map(column => column?.names)))
     for (const alike of Map.groupBy(ascending(misfits.keys()), kindOf).values())
@@ -176,7 +177,7 @@ export class Variants {
   async #retry(typed: Typed, some: readonly number[], misfits: readonly Misfit[]): Promise<void> {
     const [changes, columns] = [await changesFor(this.#connection, this.#query, typed.changes, misfits), misfits.map(([column]) => column)]
     if (Array.isArray(changes)) this.#pass(typed, some, { changes })
-    else await this.#fail(typed, some, changes.names.join('.'), columns)
+    else await this.#fail(typed, some, changes.names, columns)
   }
 
   #pass({ rows, skipped }: Typed, some: readonly number[], next: Omit<Variant, 'rows'>): void {
@@ -184,16 +185,17 @@ export class Variants {
     this.#waiting.push({ ...next, rows: some.map(at => rows[at]!) })
   }
 
-  /** `columns` are those that lack a value of the records. */
+  /** `columns` and `texts` are those that lack a value of the records. */
   async #fail(
     { rows, changes, skipped, rejections }: Typed,
     some: readonly number[],
-    field: string,
+    path: readonly string[],
     columns: readonly Column[],
+    texts: readonly FieldPath[] = [],
   ): Promise<void> {
     for (const at of some) skipped.add(at)
-    for (const at of await rejections.without(some, [...columns, ...changes.map(({ column }) => column)]))
-      this.outcome.faults.set(rows[at]!, { kind: 'type', field })
+    for (const at of await rejections.without(some, [...columns, ...changes.map(({ column }) => column)], texts))
+      this.outcome.faults.set(rows[at]!, { kind: 'type', field: path.join('.') })
   }
 }
 
@@ -205,7 +207,7 @@ function withoutHints(options: Typing['options'], changes: readonly Change[]): T
 }
 
 export function unreadFault(reason: DocumentFailure, explains: boolean): Fault {
-  if (typeof reason !== 'string') return { kind: 'type', ...reason }
+  if (typeof reason !== 'string') return { kind: 'type', field: reason[0]!.path.join('.') }
   const kind = reason === 'unknown-schema' || reason === 'registry' ? 'schema' : 'unreadable'
   return { kind, ...(explains && { detail: unreadTexts[reason] ?? 'It is no JSON object, and no value of its schema.' }) }
 }
