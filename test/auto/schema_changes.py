@@ -383,6 +383,9 @@ class AvroChanges(Changes, Avro):
             return [self.columns(type["item"], item) for item in value]
         if type["kind"] == "map":
             return {key: self.columns(type["item"], item) for key, item in value.items()}
+        # The library promotes the bytes of a decimal to a text, and then returns a number, which is no value of the reader's type.
+        if type["kind"] == "string" and isinstance(value, decimal.Decimal):
+            raise Unresolved
         # The library returns defaults as they are written.
         return value.encode() if type["kind"] == "bytes" and isinstance(value, str) else value
 

@@ -99,6 +99,7 @@ test('changes of the schema of a source', async t => {
     const [first, second] = ['string', 'bytes'].map(type => proto(`message M { ${type} s = 1; }`))
     for (const sql of ['SELECT s FROM t', "SELECT s FROM t WHERE s = 'ü'"])
       assert.deepEqual(await run(sql, first('0a0161'), second('0a02c3bc'), second('0a02fffe')), ['{"s":"ü"}', '1 type s'])
+    assert.deepEqual(await run('SELECT s FROM t', first('0a0161'), second('0a0162 0a0163')), ['{"s":"c"}'])
   })
 
   await t.test('a number that replaces a Protobuf enum is not cut, and neither is the reverse', async () => {

@@ -72,6 +72,7 @@ export class AvroPrinter extends DocumentPrinter {
     const type = resolved(reference, this.layout)
     if (type === 'null') return this.#null
     if (type === 'string') return () => printText(out, input.bytes, input.take(readInt(input)), input.at)
+    if (type === 'utf8') return () => this.checkedText(readInt(input))
     if (type === 'bytes') return () => printBase64(out, input.bytes, input.take(readInt(input)), input.at)
     if (type === 'epoch-nanos') return this.scalar(type, read, path => nanosPart(site, 'long', path))
     if (isGroup(type)) {

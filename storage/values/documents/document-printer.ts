@@ -3,7 +3,7 @@
  * subclass of a format walks its records and lists. Scalars are read by the same parts that fill the columns of a table.
  */
 import { skipAvro } from '../avro/avro-skip.ts'
-import { braceClose, braceOpen, comma } from '../json/json-syntax.ts'
+import { braceClose, braceOpen, comma, isText } from '../json/json-syntax.ts'
 import { knownText } from '../known-text.ts'
 import type { KnownText } from '../known-text.ts'
 import { Site } from '../layout/codec.ts'
@@ -22,7 +22,7 @@ import { skipMessage } from '../protobuf/proto-skip.ts'
 import type { ColumnPath } from '../value-fields.ts'
 import { joinedType } from '../wider-types.ts'
 import { fieldsIn, groupAt } from './groups.ts'
-import { printBase64, printLeaf } from './leaf-json.ts'
+import { printBase64, printLeaf, printText } from './leaf-json.ts'
 
 /** Reads a value from the input, and prints it. `depth` counts the levels around it as a flush does: Protobuf's lists and Avro's unions are none. */
 export type Print = (depth: number) => void
@@ -180,6 +180,15 @@ export abstract class DocumentPrinter {
       if (!mayBeEmpty || input.at > at + 1) this.lost.push('')
       out.text(nullText)
     }
+  }
+
+  /** Prints so many bytes of the input as a text. They are lost unless they are valid UTF-8. */
+  protected checkedText(length: number): void {
+    const { input, out } = this
+    const start = input.take(length)
+    if (isText(input.bytes, start, input.at)) return printText(out, input.bytes, start, input.at)
+    this.lost.push('')
+    out.text(nullText)
   }
 
   /** Calls `print` for the value of a member. */

@@ -186,6 +186,7 @@ export class ProtobufPrinter extends DocumentPrinter {
     const { input, out, site } = this
     const type = resolved(reference, this.layout)
     if (type === 'string') return () => printText(out, input.bytes, input.take(readLength(input)), input.at)
+    if (type === 'utf8') return () => this.checkedText(readLength(input))
     if (type === 'bytes') return () => printBase64(out, input.bytes, input.take(readLength(input)), input.at)
     if (type === 'timestamp') {
       const time = this.scalar(type, read, path => this.#timestamp(path))
