@@ -81,6 +81,11 @@ export class Heartbeat {
     return Math.max(this.#tookMs, env.clock.monotonic() - this.#renewedMs - options.session.intervalMs)
   }
 
+  /** Whether the newest successful renewal was a spare heartbeat. */
+  get isOnSpare(): boolean {
+    return this.#renewedMs > this.#heartbeatMs
+  }
+
   /** Whether the last heartbeat reported this process as stuck. */
   get isStuck(): boolean {
     return this.#isStuck
@@ -135,6 +140,8 @@ export class Heartbeat {
     if ((await within(env.clock, lateMs, written, signal)) === true) return true
     if (this.#steadilyStalledMs() > SPARE_TIMEOUTS_MAX * timeoutMs) return await written
     const spare = this.#confirmQuickWrites().then(areQuick => areQuick && this.#writeSpare())
+    // Verdicts rest on the result. Unless the key seems locked, the store may be just as slow for the heartbeats of the peers.
+    if (env.clock.monotonic() - this.#heartbeatMs < timeoutMs) return await written
     return await Promise.race([written.then(isWritten => isWritten || spare), spare.then(isWritten => isWritten || written)])
   }
 

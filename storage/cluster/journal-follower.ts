@@ -11,6 +11,10 @@ export interface JournalFollowerConfig extends MemberContext {
   readonly clusterIntervalMs: () => number | null
 }
 
+/** The wait for a listing counts as time without a poll, so it is a small share of the session timeout. */
+const LISTING_WAIT_SHARE = 1 / 9
+const LISTING_WAIT_MS_MAX = 1000
+
 export class JournalFollower {
   readonly #deps: JournalFollowerConfig
   readonly #alarm: Alarm
@@ -69,12 +73,13 @@ export class JournalFollower {
   }
 
   async #poll(): Promise<void> {
-    const { env, journal, observer, signal } = this.#deps
+    const { env, journal, options, observer, signal } = this.#deps
+    const listingMs = Math.min(LISTING_WAIT_MS_MAX, LISTING_WAIT_SHARE * options.session.timeoutMs)
     const startedMs = (this.#triedMs = env.clock.monotonic())
     this.#isWanted = false
     try {
       // Requests wait for the first poll after an idle time.
-      await (this.#isIdle ? journal.poll() : journal.pollPeriodically())
+      await (this.#isIdle ? journal.poll() : journal.pollPeriodically(listingMs))
       this.#readMs = Math.max(this.#readMs, startedMs)
     } catch (err) {
       this.#isWanted = true

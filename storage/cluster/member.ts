@@ -265,7 +265,7 @@ export class ClusterMember {
     })
     const renew = (): Promise<boolean> => heartbeat.renew()
     const unfit = (): Set<Incarnation> => this.#unfit()
-    const watcher = new Watcher({ ...context, renew, unfit, isStuck: () => heartbeat.isStuck })
+    const watcher = new Watcher({ ...context, renew, unfit, isStuck: () => heartbeat.isStuck, isOnSpare: () => heartbeat.isOnSpare })
     const crashes = new CrashWatcher({ ...context, renew, unfit, onReached: () => this.#mover?.peerReached() })
     const { lifelines } = crashes
     const clientsIdleMs = (): number => this.#clients?.idleMs() ?? Infinity

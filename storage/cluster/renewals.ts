@@ -45,8 +45,9 @@ export class Renewals {
     const { env, store, options } = this.#context
     const { intervalMs, timeoutMs } = options.session
     const spareMs = await within(env.clock, timeoutMs, spareHeartbeatMs(store, other, intervalMs), this.#signal)
-    if (spareMs === undefined) return
-    first.spareMs ??= spareMs ?? -Infinity
-    if (spareMs !== null && spareMs > first.spareMs) first.newSpare.resolve(true)
+    // A listing can miss an old spare heartbeat, so only a second one proves a write.
+    if (typeof spareMs !== 'number') return
+    first.spareMs ??= spareMs
+    if (spareMs > first.spareMs) first.newSpare.resolve(true)
   }
 }

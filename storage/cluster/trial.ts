@@ -30,18 +30,27 @@ export async function outperforms(context: MemberContext, { broker, session, byt
   let successes = 0
   let pauseMs = session.timeoutMs
   for (let size = bytes(); size !== null && !signal.aborted; size = bytes()) {
-    if (successes * session.intervalMs >= session.timeoutMs) return true
-    const attempt = successes === 0 ? trialInSteps : trial
-    const [hasSucceeded] = await Promise.all([
-      attempt(context, broker, Math.min(size, BYTES_MAX), session.intervalMs),
-      env.clock.sleep(session.intervalMs, signal),
-    ])
-    successes = hasSucceeded ? successes + 1 : 0
-    if (hasSucceeded) continue
+    if (successes * session.intervalMs >= session.timeoutMs) {
+      if (await readsInTime(context, broker, session.timeoutMs)) return bytes() !== null
+    } else {
+      const attempt = successes === 0 ? trialInSteps : trial
+      const [hasSucceeded] = await Promise.all([
+        attempt(context, broker, Math.min(size, BYTES_MAX), session.intervalMs),
+        env.clock.sleep(session.intervalMs, signal),
+      ])
+      successes++
+      if (hasSucceeded) continue
+    }
+    successes = 0
     await env.clock.sleep(pauseMs, signal)
     pauseMs = Math.min(2 * pauseMs, PAUSE_SESSIONS_MAX * session.timeoutMs)
   }
   return false
+}
+
+/** While a MinIO host hangs, writes and polls that find nothing are fast, but the reads of a recovery are not. */
+async function readsInTime({ env, store, locksKeys, signal }: MemberContext, peer: LaneId, ms: number): Promise<boolean> {
+  return locksKeys?.() !== true || (await within(env.clock, ms, readHeartbeat(store, peer.incarnation), signal)) !== undefined
 }
 
 /** Runs smaller trials with half the time limit before the full one, because the peer may share the network. */
@@ -52,7 +61,7 @@ async function trialInSteps(context: MemberContext, peer: LaneId, bytes: number,
 
 /** Makes a successor's requests within `ms`: a read of the journal, a small write to the peer's lane, and `bytes` to this broker's lane. */
 async function trial(
-  { env, store, locksKeys, journal, incarnation, signal }: MemberContext,
+  { env, store, journal, incarnation, signal }: MemberContext,
   peer: LaneId,
   bytes: number,
   ms: number,
@@ -60,9 +69,7 @@ async function trial(
   const own = journal.state.incarnations.get(incarnation)!
   const over = new AbortController()
   const write = (lane: LaneId, size: number): Promise<boolean> => writeTrial(store, env, lane, size, over.signal)
-  // While a MinIO host hangs, writes and polls that find nothing are fast, but the reads of a recovery are not.
-  const reads = locksKeys?.() === true ? [readHeartbeat(store, peer.incarnation).then(() => true)] : []
-  const requests = Promise.all([write(peer, 1), write(own, bytes), journal.poll().then(() => true), ...reads])
+  const requests = Promise.all([write(peer, 1), write(own, bytes), journal.poll().then(() => true)])
   const results = await within(env.clock, ms, requests, signal)
   over.abort()
   return results?.every(Boolean) === true

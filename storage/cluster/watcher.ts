@@ -26,6 +26,7 @@ export interface WatcherConfig extends MemberContext {
   /** Writes this broker's heartbeat; returns whether that has succeeded. */
   readonly renew: () => Promise<boolean>
   readonly isStuck: () => boolean
+  readonly isOnSpare: () => boolean
   /** The brokers that must get no bundles. */
   readonly unfit: () => ReadonlySet<Incarnation>
   readonly traffic: () => Traffic
@@ -181,15 +182,19 @@ export class Watcher {
     if (!signal.aborted) await Promise.all(watches.map(check))
   }
 
-  /** No check waits for this, so a listing that is slow or fails does not delay a verdict. */
-  async #checkSpares(watch: Watch): Promise<void> {
+  /** Returns whether the listing has succeeded. No check waits for it, so a listing that is slow or fails does not delay the count. */
+  async #checkSpares(watch: Watch): Promise<boolean> {
     const { env, store, signal } = this.#deps
     const { broker, session } = watch
     const spareMs = await within(env.clock, watch.patienceMs, spareHeartbeatMs(store, broker.incarnation, session.intervalMs), signal)
     if (typeof spareMs === 'number') watch.sawSpare(spareMs)
+    return spareMs !== undefined
   }
 
-  async #fenceSilent({ broker, silentMs }: Watch): Promise<void> {
+  async #fenceSilent(watch: Watch): Promise<void> {
+    // If this broker needs spare heartbeats, the silent one may write only those too.
+    if (this.#deps.isOnSpare() && !((await this.#checkSpares(watch)) && watch.isSilent)) return
+    const { broker, silentMs } = watch
     const { incarnation, brokerId } = broker
     if (!(await this.#fence(broker, this.#deps.unfit))) return
     this.#deps.observer.warn(`broker ${brokerId} has no heartbeat; the other brokers take over its topics`, {

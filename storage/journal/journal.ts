@@ -22,7 +22,7 @@ import type { JournalChange, JournalEntry } from './entries.ts'
 import { decodeChange, decodeEntry, journalFormat } from './entries.ts'
 import { JournalFloor } from './floor.ts'
 import type { Moment } from './floor.ts'
-import { ListedEnd, listingWaitMs } from './listed-end.ts'
+import { ListedEnd } from './listed-end.ts'
 import { loadJournal } from './load.ts'
 import { writeSnapshot } from './snapshots.ts'
 import type { JournalState } from './state.ts'
@@ -112,7 +112,7 @@ export class Journal {
   #pump: Promise<void> | null = null
   #changesSinceSnapshot = 0
   #polledMs = -Infinity
-  /** Whether the last read of `pollPeriodically` has succeeded within `listingWaitMs`. */
+  /** Whether the last read of `pollPeriodically` has succeeded within its `waitMs`. */
   #readsQuickly = false
 
   private constructor(store: ObjectStore, env: Env, options: JournalOptions, state: JournalState) {
@@ -220,12 +220,12 @@ export class Journal {
 
   /**
    * As `poll`, but on a store that locks keys, it reads the next entry only if that is listed. A listing can miss an entry while a host is
-   * cut off, so no response to a client may rest on this call.
+   * cut off, so this call does not prove that the broker still leads. It waits `waitMs` for the listing, and lists only if reads are as quick.
    */
-  async pollPeriodically(): Promise<void> {
+  async pollPeriodically(waitMs: number): Promise<void> {
     const { clock } = this.#env
     const beganMs = clock.monotonic()
-    const isAtEnd = this.#locksKeys && this.#readsQuickly && (await this.#end.isAt(this.#state.version))
+    const isAtEnd = this.#locksKeys && this.#readsQuickly && (await this.#end.isAt(this.#state.version, waitMs))
     if (isAtEnd && this.#floor.isRecent(this.#floor.currentAt)) {
       this.#polledMs = Math.max(this.#polledMs, beganMs)
       return
@@ -233,7 +233,7 @@ export class Journal {
     const readMs = clock.monotonic()
     this.#readsQuickly = false
     await this.poll()
-    this.#readsQuickly = clock.monotonic() - readMs < listingWaitMs
+    this.#readsQuickly = clock.monotonic() - readMs < waitMs
   }
 
   /** As `poll`, for a caller that gives data up unless a newer entry exists. A listing proves the end of the journal. */

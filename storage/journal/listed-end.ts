@@ -11,8 +11,6 @@ import { within } from '../tasks/timeout.ts'
 import type { LogVersion } from '../types.ts'
 import { firstJournalVersion } from './state.ts'
 
-/** A poll waits this long for its listing, and then reads. On a store whose reads take longer, it does not list at all. */
-export const listingWaitMs = 1000
 /** No entry has this key, so a lock on it blocks nothing. */
 const unusedKey = journalKey(firstJournalVersion - 1)
 
@@ -26,12 +24,12 @@ export class ListedEnd {
     this.#clock = clock
   }
 
-  /** Whether the store lists no entry after `version`. Returns false if it fails or is slow, which the caller's read then reports. */
-  async isAt(version: LogVersion): Promise<boolean> {
+  /** Whether the store lists no entry after `version`. Returns false if it fails or takes over `waitMs`; the caller then reads. */
+  async isAt(version: LogVersion, waitMs: number): Promise<boolean> {
     if (this.#listing.running !== null) return false
     const listing = this.#listing.run(async () => !(await isListed(this.#store, journalKey(version + 1))))
     // A host that is cut off from the others still lists its own drive, but answers no read.
-    const answers = await within(this.#clock, listingWaitMs, Promise.all([listing, this.#store.get(unusedKey)]))
+    const answers = await within(this.#clock, waitMs, Promise.all([listing, this.#store.get(unusedKey)]))
     return answers?.[0] === true
   }
 }

@@ -1,6 +1,7 @@
 /** Three brokers on a store that locks keys as MinIO does: a lock that a failed host has left, and slowness that only looks like one. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
+import { Renewals } from '../../../storage/cluster/renewals.ts'
 import { AddressTakenError } from '../../../storage/cluster/own-address.ts'
 import { confirmSameStore } from '../../../storage/cluster/same-store.ts'
 import { skipsOf } from '../../../storage/journal/cluster-state.ts'
@@ -351,3 +352,51 @@ scenario('a broker with another endpoint of the store does not wait for a locked
   assert.ok(s.now() - startedMs < session.timeoutMs, `${s.now() - startedMs} ms`)
   assert.deepEqual(await s.cluster.liveIds(), [0, 1, 2, 7])
 })
+
+for (const waitMs of [8000, 40_000])
+  scenario(`while all heartbeats wait for ${waitMs} ms and listings fail, no broker is replaced`, async s => {
+    const endMs = s.now() + waitMs
+    const keys = s.nodes.map(({ broker }) => heartbeatKey(broker.engine.incarnation))
+    s.gateAll((operation, key) => {
+      if (s.now() > endMs) return undefined
+      return operation === 'list' ? away() : operation === 'put' && keys.includes(key) ? s.cluster.pass(endMs - s.now()) : undefined
+    })
+    await s.cluster.pass(waitMs + 30_000)
+    await s.assertNoFailover()
+  })
+
+scenario('a broker that cannot write its lane is replaced while reads take longer than a heartbeat interval', async s => {
+  const slowReads = async (operation, key) => {
+    if (operation.startsWith('get') && (await s.cluster.store.head(key)) !== null) await s.cluster.pass(2200)
+  }
+  s.gateAll(slowReads)
+  s.leader.gate = (operation, key) =>
+    operation === 'putIfAbsent' && key.startsWith('lanes/') ? s.cluster.pass(10_000).then(away) : slowReads(operation, key)
+  void s.leader.broker.produce(s.topic, ['record'])
+  await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3, 30_000)
+})
+
+scenario('a spare heartbeat that one listing has missed is no sign of life', async s => {
+  const { env, store } = s.cluster
+  const { incarnation } = s.engine
+  for (const node of s.nodes) node.kill()
+  await s.cluster.pass(3000)
+  await store.put(spareHeartbeatKeys(incarnation)[0], [new Uint8Array(1)])
+  mock.method(store, 'list', async () => [], { times: 1 })
+  const renewals = new Renewals({ env, store, options: { session }, locksKeys: () => true }, new AbortController().signal)
+  for (let i = 0; i < 4; i++) {
+    assert.equal(await renewals.hasRenewed(incarnation), false)
+    await s.cluster.pass(1000)
+  }
+})
+
+scenario(
+  'with a session of one second, listings that take as long cause no failover or warning',
+  async s => {
+    s.gateAll(operation => (operation === 'list' ? s.cluster.pass(950) : undefined))
+    await s.cluster.pass(60_000)
+    await s.assertNoFailover()
+    assert.deepEqual(s.warnings(), [])
+  },
+  { session: { intervalMs: 300, timeoutMs: 1000 } },
+)

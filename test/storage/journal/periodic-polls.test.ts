@@ -15,10 +15,10 @@ async function setUp(t, locksKeys = true) {
   const reader = await env.run(Journal.open(store, env, { locksKeys: () => locksKeys }))
   const append = () => env.run(writer.append(() => [{ type: 'incarnation-started', brokerId: 1, host: {} }]))
   await append()
-  await env.run(reader.pollPeriodically())
+  await env.run(reader.pollPeriodically(1000))
   const [get, list] = [t.mock.method(store, 'get'), t.mock.method(store, 'list')]
   const readsOfNext = () => get.mock.calls.filter(({ arguments: [key] }) => key === journalKey(writer.state.version + 1)).length
-  return { env, writer, reader, append, get, list, readsOfNext, poll: () => env.run(reader.pollPeriodically()) }
+  return { env, writer, reader, append, get, list, readsOfNext, poll: () => env.run(reader.pollPeriodically(1000)) }
 }
 
 test('a periodic poll reads the next key only if it is listed', async t => {
