@@ -122,6 +122,19 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await run('SELECT s, n FROM t WHERE n > 0', first, shifted, swapped), ['{"s":"b","n":6}', '{"s":"c","n":7}'])
   })
 
+  await t.test('a Protobuf map keeps its entries if its keys or values get another wire type', async () => {
+    const typed = (types: string) => proto(`message M { map<${types}> m = 1; }`)
+    const rows = (known: string, types: string, hex: string) => run('SELECT m FROM t', typed(known)(''), typed(types)(hex))
+    assert.deepEqual(await rows('int64, string', 'string, string', '0a060a0175120161'), ['{"m":{"u":"a"}}'])
+    assert.deepEqual(await rows('string, string', 'string, bool', '0a050a01751001'), ['{"m":{"u":true}}'])
+  })
+
+  await t.test('a Protobuf number that is renamed and repeated is not NULL', async () => {
+    const records = [proto('message M { int32 tag = 1; }')('0805'), proto('message M { repeated int32 tags = 1; }')('0a020506')]
+    assert.deepEqual(await run('SELECT tag FROM t', ...records), ['{"tag":[5,6]}'])
+    assert.deepEqual(await run('SELECT tag + 1 AS n FROM t', ...records), ['0 type tag'])
+  })
+
   await t.test('a branch keeps its name when it is renamed or widened, or becomes the only one', async () => {
     const known = orders([card, 'int'])(0, 1, 1)
     const [renamed, alone] = [orders(['long', { ...card, name: 'Chip', aliases: ['Card'] }]), orders(card)]

@@ -225,7 +225,10 @@ class Resolver {
     const kept = written.map((field): LayoutField => {
       const [name, type, ...wire] = field
       if (readable.has(wire[0])) return this.#field(field, byNumber.get(wire[0])!)
-      const own = [isTaken(name) ? `${name} ${wire[0]}` : name, this.#copy(type, this.#writer)] as const
+      // A number that has become a packed list is still the query's field, also under a new name.
+      const queried = this.#isWriterNewer && wire[1] === 'packed' && !numberOf.has(name) ? byNumber.get(wire[0])?.[0] : undefined
+      const used = queried === undefined || written.some(([other]) => other === queried) ? name : queried
+      const own = [isTaken(used) ? `${name} ${wire[0]}` : used, this.#copy(type, this.#writer)] as const
       // A member of a oneof that the query does not know replaces none that it knows.
       return this.#isWriterNewer ? [...own, wire[0]!, wire[1]!] : [...own, ...wire]
     })
@@ -323,7 +326,7 @@ function keepsProtobufValues(from: InlineType, to: InlineType): boolean {
   const kind = kindOf(to)
   if (from === 'string') return to === 'bytes'
   if (from === 'int32') return kind === 'enum'
-  if (from === 'boolean') return !kind.startsWith('sint')
+  if (from === 'boolean') return wireOf(kind) === wireOf(from) && !kind.startsWith('sint')
   if (typeof from === 'string' || from[0] !== 'enum') return false
   return kind.startsWith('int') || (kind.startsWith('uint') && from[2]!.every(number => number >= 0))
 }
