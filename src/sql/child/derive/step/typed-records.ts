@@ -4,11 +4,11 @@
  */
 import { writeFileSync } from 'node:fs'
 import type { DuckDBConnection } from '@duckdb/node-api'
-import type { RecordCursor } from '../../../../../protocol/records/record.ts'
+import { RecordCursor } from '../../../../../protocol/records/record.ts'
 import { RowColumns } from '../../../../../storage/parquet/row-columns.ts'
 import { TopicFileWriter } from '../../../../../storage/parquet/topic-file-writer.ts'
 import { ColumnKernel } from '../../../../../storage/values/kernel/column-kernel.ts'
-import type { RecordParts, SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
+import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import { ValueEncoder } from '../../../../../storage/values/value-encoder.ts'
 import { joinedFields, pathName, schemaOwner } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
@@ -54,8 +54,6 @@ export interface Typing {
   readonly wholeBytesMax?: number
 }
 
-type Encodable = RecordParts & { readonly timestamp: number }
-
 const memory = new RowColumns()
 let files = 0
 
@@ -70,7 +68,7 @@ function encode(
   ownNames: readonly string[],
   encoder: ValueEncoder | null,
   onMiss: (row: number) => unknown,
-  picked: (record: RecordCursor) => Encodable = record => record,
+  picked: (record: RecordCursor) => RecordCursor = record => record,
 ): { readonly unread: Map<number, AsBytesReason>; readonly write: () => void } {
   const writer = new TopicFileWriter(memory, { compression: 'none', packed: true }, encoder?.columns)
   const unread = new Map<number, AsBytesReason>()
@@ -148,12 +146,14 @@ export async function typeRecords(connection: DuckDBConnection, typing: Typing):
 }
 
 /** Returns a function that cuts the plain JSON of a record down to the named fields. Its result is valid until the next call. */
-function pickerOf({ fields }: SourceShape, options: Typing['options'], wholeBytesMax: number): (record: RecordCursor) => Encodable {
+function pickerOf({ fields }: SourceShape, options: Typing['options'], wholeBytesMax: number): (record: RecordCursor) => RecordCursor {
   const { byRef, latestId = -1 } = options.schemas ?? {}
   // The picked JSON has no schema id, and so few bytes might pass for a value of the subject's binary schema.
   if (fields.some(({ field }) => field === schemaOwner) || typeof byRef?.get(latestId) === 'object') return record => record
   const [picker, envelopes] = [new FieldPicker(fields), new Map<string, boolean>()]
-  const picked = new PickedRecord()
+  // A cursor without a batch is a record without a key and headers.
+  const picked = new RecordCursor()
+  picked.valueStart = 0
   return record => {
     const found = record.valueStart < 0 || record.valueEnd - record.valueStart <= wholeBytesMax ? '' : locate(record, options, envelopes)
     if (typeof found === 'string') return record
@@ -164,23 +164,6 @@ function pickerOf({ fields }: SourceShape, options: Typing['options'], wholeByte
     picked.timestamp = record.timestamp
     return picked
   }
-}
-
-/** A record that has only a value. */
-class PickedRecord implements Encodable {
-  bytes: Uint8Array = new Uint8Array(0)
-  timestamp = 0
-  valueEnd = 0
-  readonly valueStart = 0
-  readonly keyStart = -1
-  readonly keyEnd = -1
-  readonly headerCount = 0
-  readonly headerKeyStart = -1
-  readonly headerKeyEnd = -1
-  readonly headerValueStart = -1
-  readonly headerValueEnd = -1
-  nextHeader = (): boolean => false
-  rewindHeaders = (): void => {}
 }
 
 /** The top-level columns of fields that the query does not name. The field of a column with nanoseconds begins with that of its time. */
