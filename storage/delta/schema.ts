@@ -53,6 +53,15 @@ export const topicFields: readonly DeltaField[] = [
 
 export const topicSchemaString = JSON.stringify({ type: 'struct', fields: topicFields })
 
+/** Stands for a table without typed columns, where only the schema matters. */
+export const newTable: Metadata = {
+  id: '',
+  format: { provider: 'parquet', options: {} },
+  schemaString: topicSchemaString,
+  partitionColumns: [],
+  configuration: {},
+}
+
 export interface TableConfig {
   /** The topic's id, 22 characters of base64url. */
   readonly topicId: TopicId

@@ -2,7 +2,7 @@
  * Encodes records to typed columns as a flush would, but commits nothing. Used to preview a format, and to query values stored as bytes.
  */
 import type { Metadata } from '../delta/actions.ts'
-import { topicFields } from '../delta/schema.ts'
+import { newTable } from '../delta/schema.ts'
 import { valueFieldsOf, withValueFields } from '../delta/value-columns.ts'
 import type { Env } from '../env.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
@@ -23,14 +23,6 @@ export interface Trial {
   readonly config: ValuesConfig
   /** The table whose columns the records get; null for a new one. */
   readonly table: Metadata | null
-}
-
-const newTable: Metadata = {
-  id: '',
-  format: { provider: 'parquet', options: {} },
-  schemaString: JSON.stringify({ type: 'struct', fields: topicFields }),
-  partitionColumns: [],
-  configuration: {},
 }
 
 export class TrialTyping {

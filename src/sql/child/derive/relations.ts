@@ -1,5 +1,5 @@
 /** The relations that stand for the sources in the statement of a derived topic. */
-import { topicSchemaString } from '../../../../storage/delta/schema.ts'
+import { newTable } from '../../../../storage/delta/schema.ts'
 import { withValueFields } from '../../../../storage/delta/value-columns.ts'
 import type { DeltaField, DeltaType } from '../../../../storage/parquet/foreign/json-text.ts'
 import { templateColumn } from '../../../../storage/parquet/format/typed-chunks.ts'
@@ -14,14 +14,6 @@ import type { Column } from '../../fields/columns.ts'
 import { identifier, literal, typeText } from '../../sql-text.ts'
 import { fieldsOf } from '../../tables.ts'
 import { itemOf } from './typed-fields.ts'
-
-const newTable = {
-  id: '',
-  format: { provider: 'parquet', options: {} },
-  schemaString: topicSchemaString,
-  partitionColumns: [],
-  configuration: {},
-}
 
 /** The columns that every topic has. */
 export const ownColumns: readonly DeltaField[] = fieldsOf(null)
