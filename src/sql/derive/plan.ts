@@ -62,8 +62,7 @@ export type Outline =
   | 'string'
   | 'date'
   | 'timestamp'
-  | { readonly kind: 'list'; readonly of: Outline }
-  | { readonly kind: 'map'; readonly of: Outline }
+  | { readonly kind: 'list' | 'map'; readonly of: Outline }
   | { readonly kind: 'object'; readonly members: readonly (readonly [name: string, Outline])[] }
 
 /** How the records of a source become rows. */

@@ -9,7 +9,7 @@ import { appendChange, givenUp } from '../../../metadata/change.ts'
 import { ApiError } from '../contract/api-error.ts'
 
 /** Returns the new definition, null to make the topic an ordinary one, `current` to change nothing, or an ApiError to refuse. */
-type Change = (current: Derivation, state: JournalState) => Derivation | null | ApiError
+export type Change = (current: Derivation, state: JournalState) => Derivation | null | ApiError
 
 /** Returns the definition of a topic, or why it has none. */
 export function derivationIn(state: JournalState, topic: TopicRecord): Derivation | ApiError {

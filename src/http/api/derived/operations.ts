@@ -22,6 +22,7 @@ import { invalid } from '../kafka/calls.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { HINTS } from './altered-hints.ts'
 import { changeDerivation, derivationIn, inState } from './changes.ts'
+import type { Change } from './changes.ts'
 import { define, inJob, queryOf, startsOf } from './define.ts'
 import { impactOf } from './descendants.ts'
 import { lastFailures } from './failures.ts'
@@ -238,12 +239,7 @@ function checkedShape(name: string, definition: Definition, input: Given, { call
   return checked
 }
 
-async function change(
-  topic: TopicRecord,
-  how: Parameters<typeof changeDerivation>[2],
-  what: string,
-  { caller, parts }: BrokerContext,
-): Promise<TopicRecord> {
+async function change(topic: TopicRecord, how: Change, what: string, { caller, parts }: BrokerContext): Promise<TopicRecord> {
   caller.noteChange(onTopic('ALTER_CONFIGS', topic.name))
   const changed = await changeDerivation(parts.broker, topic, how)
   parts.broker.log.info({ topic: topic.name, change: what }, 'derived topic changed')

@@ -13,6 +13,7 @@ import { lostPartWarning } from '../../../sql/derive/forms.ts'
 import { keepsPartitions, passesBytes, planOf } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
+import type { Checked } from '../contract/routes.ts'
 import { HINTS, alteredHints } from './altered-hints.ts'
 import { limitWarnings, roomFor } from './column-limit.ts'
 import { dropsDeletes, filterWarnings, hasDeleteMark, losesKeys, makesTombstones, writesDeleteMark, writesEnvelopes } from './deletes.ts'
@@ -20,10 +21,7 @@ import { commonConfigs, hintsOf, hintsText, retypedWarnings, typeWarnings } from
 import { inheritedRetention } from './retention.ts'
 import { compactionWarnings, isCompacted } from './rules.ts'
 
-export interface Shape {
-  readonly name: string
-  readonly partitions: number
-  readonly configs: Record<string, string>
+export interface Shape extends Pick<TopicRecord, 'name' | 'partitions' | 'configs'> {
   /** The definition's plan, with what becomes of deletes in a topic of this shape. */
   readonly plan: Plan
   /** Includes the warnings of the definition. */
@@ -32,11 +30,7 @@ export interface Shape {
   readonly conflicts?: string[]
 }
 
-export interface Given {
-  readonly partitions?: number | undefined
-  readonly skipFiltered?: boolean | undefined
-  readonly configs: Readonly<Record<string, string>>
-}
+export type Given = Pick<Checked<'POST /derived-topics'>, 'partitions' | 'skipFiltered' | 'configs'>
 
 /**
  * Space for the header `bayou.origin`, which names the source record, and which a derived row carries in addition to that record's bytes.
@@ -57,10 +51,7 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
   const kept = sources.map(topic => (isAttached(topic) ? undefined : logConfigOf(topic.configs, config)))
   const compacts = keepsPartitions(plan) && !plan.multiplies && isCompacted(sources[0]!, config)
   const largest = Math.max(...kept.map(one => one?.maxMessageBytes ?? 0))
-  const chosen = Object.fromEntries(withDefaults(topicRules(config), name, new Map(Object.entries(given.configs)))) as Record<
-    string,
-    string
-  >
+  const chosen = Object.fromEntries(withDefaults(topicRules(config), name, new Map(Object.entries(given.configs)))) as Given['configs']
   const hints = hintsText(hintsOf(definition), chosen[HINTS])
   const usual = {
     'bayou.value.format': 'auto',

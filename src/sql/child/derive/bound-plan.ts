@@ -11,7 +11,6 @@ export interface BoundType {
   readonly type_info?: {
     readonly child_types?: readonly { readonly first: string }[]
     readonly child_type?: BoundType
-    readonly alias?: string
   }
 }
 

@@ -2,7 +2,7 @@
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { Leaf } from '../../../derive/calls.ts'
-import type { Copy } from '../../../derive/plan.ts'
+import type { SourceShape } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
 import { duckdb } from '../../duckdb.ts'
 import { leavesOf } from './outputs.ts'
@@ -10,17 +10,12 @@ import type { Output, RecordParts } from './outputs.ts'
 import { keyOf } from './part-uses.ts'
 import { isFurther, itemOf, writtenName } from '../typed-fields.ts'
 
-interface Source {
-  readonly fields: readonly ValueField[]
-  readonly copies: readonly Copy[]
-}
-
 /** `widened` is what the query returns if its integer fields have fractions. `parts` has the paths of recursive parts, by `keyOf`. */
 export function leavesIn(
   { members }: RecordParts,
   outputs: readonly Output[],
   widened: readonly Output[],
-  sources: readonly Source[],
+  sources: readonly Required<Pick<SourceShape, 'fields' | 'copies'>>[],
   parts: ReadonlySet<string>,
 ): Leaf[] {
   const whole = outputs.find(({ name, type }) => folded(name) === 'value' && type.typeId === duckdb.DuckDBTypeId.STRUCT)

@@ -7,13 +7,10 @@ import { isFurther, itemOf, writtenName } from '../typed-fields.ts'
 import type { Node } from '../tree.ts'
 
 /** Where a column comes from, for the records of one source. */
-export interface Origin {
+export interface Origin extends Omit<FieldPath, 'path'> {
   readonly source: number
   /** From the top-level column down. Empty if the query computes it. A list that is unnested has the type of its elements. */
   readonly path: readonly ValueField[]
-  /** As in `FieldPath`. */
-  readonly listDepth?: number
-  readonly lists?: NonNullable<FieldPath['lists']>
   /** Set if it is in the element whose text the row carries. */
   readonly hasText?: boolean
   /** False if the column was selected only through `*`. */

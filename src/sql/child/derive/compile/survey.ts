@@ -8,8 +8,7 @@ import { encodeBatch } from '../../../../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../../../../protocol/records/record.ts'
 import { jsonOrUndefined } from '../../../../../storage/json/json-or-undefined.ts'
 import { idEnd } from '../../../../../storage/values/schema/schema-ids.ts'
-import type { ValueField } from '../../../../../storage/values/value-fields.ts'
-import type { Seen, Survey } from '../../../derive/calls.ts'
+import type { DeriveCalls, Seen, Survey } from '../../../derive/calls.ts'
 import { mentionsIn } from './mentions.ts'
 import type { Mentions } from './mentions.ts'
 import { parsed } from '../tree.ts'
@@ -80,12 +79,8 @@ const listOfTexts: Cut = { isOpen: true, members: new Map() }
  * `file` has a batch of the messages. It gets a batch of what is left of them, unless the result is null because none is JSON. `fields` are
  * the columns of whole messages, also of older ones.
  */
-export async function survey(
-  connection: DuckDBConnection,
-  sql: string,
-  file: string,
-  fields: readonly ValueField[],
-): Promise<Survey | null> {
+export async function survey(connection: DuckDBConnection, input: Parameters<DeriveCalls['survey']>[0]): Promise<Survey | null> {
+  const { sql, file, fields } = input
   const [mentions, documents, root] = [mentionsIn(await parsed(connection, sql)), documentsIn(readFileSync(file)), new Place()]
   if (documents.length === 0) return null
   const budget = { places: PLACES_MAX, typed: TYPED_MAX }

@@ -7,14 +7,13 @@ import type { LeafColumn } from '../../../../../storage/values/leaf-column.ts'
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { firstEntry } from '../../../../../storage/values/repeats.ts'
 import type { Column } from '../../../fields/columns.ts'
-import type { Documents } from './documents.ts'
-import type { StepRecords } from './step-records.ts'
+import type { Typing } from './typed-records.ts'
 
 /** Calls `fail` for each row of the file that has no JSON for a value of the leaf, with null if only a number or time in it is to blame. */
 export function decodeLeaf(
   leaf: LeafColumn,
   { fields }: Column,
-  { records, rows, documents }: { readonly records: StepRecords; readonly rows: readonly number[]; readonly documents: Documents },
+  { records, rows, documents }: Typing,
   fail: (row: number, reason: AsBytesReason | null) => void,
 ): void {
   const [bytes, out, parts] = [leaf.bytes.slice(0, leaf.used), new PrintedBytes(1024), new Map<unknown, DocumentPrinter | null>()]

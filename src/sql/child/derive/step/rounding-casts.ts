@@ -4,6 +4,7 @@
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { hiddenPrefix } from '../../../derive/plan.ts'
+import type { PlanType } from '../../scan/plan-filters.ts'
 import { planOfSql } from '../bound-plan.ts'
 import type { PlanNode } from '../bound-plan.ts'
 import { nodesOf } from '../tree.ts'
@@ -16,15 +17,10 @@ export interface Roundings {
   readonly ofDecimal: boolean
 }
 
-interface Leaf {
-  readonly id: string
-  readonly type_info?: { readonly width?: number; readonly scale?: number }
-}
-
 interface Cast {
   /** The numeric leaves of its source and target types, without those that both have. */
-  readonly from: readonly Leaf[]
-  readonly to: readonly Leaf[]
+  readonly from: readonly PlanType[]
+  readonly to: readonly PlanType[]
   /** Whether it casts a field or a small constant, whose magnitude is known by other means. */
   readonly isPlain: boolean
 }
@@ -47,13 +43,13 @@ export async function roundingsOf(connection: DuckDBConnection, statementWith: (
 }
 
 /** The types of the computed numbers that become DOUBLE and may not fit it. */
-function roundedIn(casts: readonly Cast[]): Leaf[] {
-  const isLong = ({ id, type_info: info }: Leaf): boolean => /BIG|HUGE/.test(id) || (info?.width ?? 0) > DOUBLE_DIGITS
+function roundedIn(casts: readonly Cast[]): PlanType[] {
+  const isLong = ({ id, type_info: info }: PlanType): boolean => /BIG|HUGE/.test(id) || (info?.width ?? 0) > DOUBLE_DIGITS
   return casts.flatMap(({ from, to, isPlain }) => (!isPlain && to.some(({ id }) => id === 'DOUBLE') ? from.filter(isLong) : []))
 }
 
 function cutsPlaces({ from, to }: Cast): boolean {
-  const placesOf = ({ id, type_info: info }: Leaf): number => (id === 'DOUBLE' ? Infinity : (info?.scale ?? 0))
+  const placesOf = ({ id, type_info: info }: PlanType): number => (id === 'DOUBLE' ? Infinity : (info?.scale ?? 0))
   return to.some(leaf => leaf.id === 'DECIMAL' && from.some(other => placesOf(other) > placesOf(leaf)))
 }
 
@@ -77,8 +73,8 @@ async function castsOf(connection: DuckDBConnection, statement: string): Promise
 }
 
 function castOf(cast: PlanNode, readsSource: boolean): Cast {
-  const leavesOf = (type: object | undefined): Leaf[] =>
-    ([...nodesOf(type)] as Partial<Leaf>[]).filter((one): one is Leaf => /INT|BIGNUM|DECIMAL|DOUBLE/.test(one.id ?? ''))
+  const leavesOf = (type: object | undefined): PlanType[] =>
+    ([...nodesOf(type)] as Partial<PlanType>[]).filter((one): one is PlanType => /INT|BIGNUM|DECIMAL|DOUBLE/.test(one.id ?? ''))
   const isPlain = ({ type, qname, children, value }: PlanNode): boolean => {
     if (type === 'VALUE_CONSTANT') return Number.isSafeInteger(value!.value ?? 0)
     return type === 'BOUND_REF' ? readsSource : qname?.path.at(-1) === 'struct_extract' && isPlain(children![0]!)
@@ -88,7 +84,7 @@ function castOf(cast: PlanNode, readsSource: boolean): Cast {
 }
 
 /** Multiset difference: each of `others` removes one equal leaf. */
-function without(leaves: readonly Leaf[], others: readonly Leaf[]): Leaf[] {
+function without(leaves: readonly PlanType[], others: readonly PlanType[]): PlanType[] {
   const left = others.map(leaf => JSON.stringify(leaf))
   return leaves.filter(leaf => {
     const at = left.indexOf(JSON.stringify(leaf))

@@ -38,11 +38,8 @@ export interface Outcome {
   end: number
 }
 
-interface Variant {
+interface Variant extends Pick<Typing, 'rows' | 'wholeBytesMax'> {
   readonly changes: readonly Change[]
-  readonly rows: readonly number[]
-  /** As in `Typing`. */
-  readonly wholeBytesMax?: number
   /** The SQL with which columns of these rows are read so that their numbers stay exact, if it is already known. */
   readonly readings?: Readings
 }
