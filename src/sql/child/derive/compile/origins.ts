@@ -72,7 +72,3 @@ export function isOneField(origins: readonly Origin[]): boolean {
   const paths = new Set(origins.map(origin => JSON.stringify(fieldPathOf(origin))))
   return paths.size === 1 && origins.every(({ path }) => path.length > 0 && !path.some(isFurther))
 }
-
-export function bySource({ origins }: Passed): Map<number, Origin[]> {
-  return Map.groupBy(origins, ({ source }) => source)
-}

@@ -8,7 +8,7 @@ import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import { elementName } from '../../../derive/plan.ts'
 import type { Copy, FieldPath, FieldText, SourceShape } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
-import { bySource, computed, elementOf, fieldPathOf, fieldsOf, isOneField, kindOf, memberOf } from './origins.ts'
+import { computed, elementOf, fieldPathOf, fieldsOf, isOneField, kindOf, memberOf } from './origins.ts'
 import type { Origin, Passed } from './origins.ts'
 import { isPart } from './outputs.ts'
 import { ownColumns } from '../relations.ts'
@@ -116,7 +116,7 @@ export class PassedFields {
     this.#stars = parts.uses.map(() => new Set())
     this.texts = parts.uses.map(() => [])
     for (const [member, column] of (this.#query(query, new Map())?.columns ?? []).entries())
-      for (const [source, origins] of bySource(column)) {
+      for (const [source, origins] of Map.groupBy(column.origins, origin => origin.source)) {
         const { name } = column
         // A string or a number in the column `value` is written raw, not as JSON, so only a nested field can be copied there.
         if (isPart(name) && (folded(name) !== 'value' || kindOf(origins[0]!) === undefined)) this.#read({ name, origins }, [])
@@ -326,7 +326,7 @@ export class PassedFields {
 
   /** Returns the index in `texts` for a column, or undefined unless it is one field in the messages of each source. */
   #textOf(column: Passed, form: FieldText['form']): number | undefined {
-    const sources = bySource(column)
+    const sources = Map.groupBy(column.origins, origin => origin.source)
     if (column.origins.some(({ listDepth }) => listDepth !== undefined) || !sources.values().every(isOneField)) return undefined
     const texts = this.texts.map((_, source) => (sources.has(source) ? { ...fieldPathOf(sources.get(source)![0]!), form } : null))
     const key = JSON.stringify(texts)

@@ -7,6 +7,8 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import { encodeBatch } from '../../../../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../../../../protocol/records/record.ts'
 import { jsonOrUndefined } from '../../../../../storage/json/json-or-undefined.ts'
+import { isObject } from '../../../../../storage/schemas/formats/json-text.ts'
+import type { Json, JsonObject } from '../../../../../storage/schemas/formats/json-text.ts'
 import { idEnd } from '../../../../../storage/values/schema/schema-ids.ts'
 import type { DeriveCalls, Seen, Survey } from '../../../derive/calls.ts'
 import { mentionsIn } from './mentions.ts'
@@ -14,8 +16,6 @@ import type { Mentions } from './mentions.ts'
 import { parsed } from '../tree.ts'
 import { columnOf, textColumnsIn } from '../typed-fields.ts'
 import type { TextColumn } from '../typed-fields.ts'
-
-type JsonObject = Record<string, unknown>
 
 /** The values that the messages have at one path. The elements of a list count as values of its own path. */
 class Place {
@@ -85,7 +85,7 @@ export async function survey(connection: DuckDBConnection, input: Parameters<Der
   if (documents.length === 0) return null
   const budget = { places: PLACES_MAX, typed: TYPED_MAX }
   const isNamed = (name: string, depth: number): boolean => mentions.names.has(columnOf(name, depth === 0))
-  const add = (place: Place, value: unknown, depth: number, isElement = false): void => {
+  const add = (place: Place, value: Json | undefined, depth: number, isElement = false): void => {
     if (Array.isArray(value)) {
       place.hasLists = true
       place.hasElements ||= value.length > 0
@@ -166,7 +166,7 @@ function cutDown(value: unknown, cut: Cut, isElement = false): unknown {
   return cut.members.size === 0 ? '' : membersOf(value as JsonObject, cut)
 }
 
-function membersOf(object: JsonObject, { members }: Cut): JsonObject {
+function membersOf(object: JsonObject, { members }: Cut): object {
   return Object.fromEntries(
     Object.keys(object).flatMap(name => (members.has(name) ? [[name, cutDown(object[name], members.get(name)!)]] : [])),
   )
@@ -196,7 +196,7 @@ function documentsIn(batch: Uint8Array): JsonObject[] {
     const { bytes, valueStart: start, valueEnd: end } = cursor
     const text = new TextDecoder().decode(bytes.subarray(Math.max(start, idEnd(bytes, start, end)), end))
     if (!/^\s*\{/.test(text)) continue
-    const value = jsonOrUndefined(text) ?? jsonOrUndefined(text.replaceAll(/\b(NaN|Infinity)(?=\s*[,\]}])/g, '0.5'))
+    const value = (jsonOrUndefined(text) ?? jsonOrUndefined(text.replaceAll(/\b(NaN|Infinity)(?=\s*[,\]}])/g, '0.5'))) as Json | undefined
     const isEnvelope = isObject(value) && Object.keys(value).toSorted().join() === 'payload,schema' && typeof value['schema'] === 'object'
     const document = !isEnvelope ? value : value['schema'] === null ? value['payload'] : undefined
     if (isObject(document) && isWithin(document, DEPTH_MAX)) documents.push(document)
@@ -206,8 +206,4 @@ function documentsIn(batch: Uint8Array): JsonObject[] {
 
 function isWithin(value: unknown, depth: number): boolean {
   return typeof value !== 'object' || value === null || (depth >= 0 && Object.values(value).every(inner => isWithin(inner, depth - 1)))
-}
-
-function isObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
