@@ -36,20 +36,15 @@ export interface Group {
 }
 
 /** Returns the groups of the rows that are not skipped, the largest first. `relation` has all rows of the file. */
-export async function groupsOf(
-  connection: DuckDBConnection,
-  rules: readonly Rule[],
-  relation: string,
-  skipped: ReadonlySet<number>,
-): Promise<Group[]> {
-  const measures = rules.flatMap(rule => rule.measures).map(measure => `coalesce(${measure}, 0)::INTEGER`)
+export async function groupsOf(connection: DuckDBConnection, rule: Rule, relation: string, skipped: ReadonlySet<number>): Promise<Group[]> {
+  const measures = rule.measures.map(measure => `coalesce(${measure}, 0)::INTEGER`)
   const sql = `SELECT measures, list(${rowName}) FROM (SELECT [${measures.join(', ')}] AS measures, ${rowName} FROM (${relation}) AS t) GROUP BY 1`
   const groups = new Map<string, Group>()
   for (const lists of (await connection.runAndReadAll(sql)).getRows()) {
     const [found, rows] = lists.map(list => [...(list as DuckDBListValue).items]) as [number[], number[]]
-    const outcomes = rules.map(rule => rule.readingsOf(found.splice(0, rule.measures.length)))
-    const failure = outcomes.find(outcome => 'misfit' in outcome)
-    const readings = outcomes.flatMap(outcome => ('misfit' in outcome ? [] : outcome))
+    const outcome = rule.readingsOf(found)
+    const failure = 'misfit' in outcome ? outcome : undefined
+    const readings = 'misfit' in outcome ? [] : outcome
     const id = JSON.stringify([failure?.misfit.names, readings.map(([key, read]) => [key, read('')])])
     const group = groups.get(id) ?? groups.set(id, { rows: [], readings: new Map(readings), ...failure }).get(id)!
     for (const row of rows) if (!skipped.has(row)) group.rows.push(row)

@@ -62,17 +62,12 @@ export function nextFile(): string {
   return `typed ${files++}.parquet`
 }
 
-/** Types the records, and returns a function that writes the file. Calls `onMiss` for each row whose columns are not its whole value. */
-function encode(
-  { records, rows, file }: Pick<Typing, 'records' | 'rows' | 'file'>,
-  ownNames: readonly string[],
-  encoder: ValueEncoder | null,
-  onMiss: (row: number) => unknown,
-  picked: (record: RecordCursor) => RecordCursor = record => record,
-): { readonly unread: Map<number, AsBytesReason>; readonly write: () => void } {
-  const writer = new TopicFileWriter(memory, { compression: 'none', packed: true }, encoder?.columns)
+/** Types the records into `memory`, and returns the unread ones. Calls `onMiss` for each row whose columns are not its whole value. */
+function encode(typing: Typing, encoder: ValueEncoder | null, onMiss: (row: number) => unknown): Map<number, AsBytesReason> {
+  const { records, rows, shape } = typing
+  const picked = pickerOf(typing)
   const unread = new Map<number, AsBytesReason>()
-  const own = { key: ownNames.includes('key'), value: ownNames.includes('value'), headers: ownNames.includes('headers') }
+  const own = { key: shape.own.includes('key'), value: shape.own.includes('value'), headers: shape.own.includes('headers') }
   let [row, lastPartition] = [0, -1]
   records.forEach((record, ofStep, partition, timestampType) => {
     if (ofStep !== rows[row]) return row < rows.length
@@ -85,11 +80,7 @@ function encode(
     addOwnColumns(record, own)
     return ++row < rows.length
   })
-  const write = (): void => {
-    writeFileSync(file, Buffer.concat(writer.finish().parquet!))
-    memory.retire()
-  }
-  return { unread, write }
+  return unread
 }
 
 /** Writes a file whose rows have only values. That of the record `row` lies in `bytes` from `bounds[row]` to the next bound. */
@@ -102,6 +93,10 @@ export function writeValues(file: string, bytes: Uint8Array, bounds: Int32Array,
     memory.value(bytes, bounds[row]!, bounds[row + 1]! - bounds[row]!)
     memory.end()
   }
+  write(file, writer)
+}
+
+function write(file: string, writer: TopicFileWriter): void {
   writeFileSync(file, Buffer.concat(writer.finish().parquet!))
   memory.retire()
 }
@@ -111,7 +106,7 @@ export function writeValues(file: string, bytes: Uint8Array, bounds: Int32Array,
  * flush, but not in the file.
  */
 export async function typeRecords(connection: DuckDBConnection, typing: Typing): Promise<TypedRecords> {
-  const { records, rows, shape, options, file, wholeBytesMax = 0 } = typing
+  const { shape, options, file } = typing
   const named = columnsOf(shape.fields)
   const columnsMax = options.columnsMax + 2 * named.length
   const encoder =
@@ -124,7 +119,8 @@ export async function typeRecords(connection: DuckDBConnection, typing: Typing):
   const onMiss = (row: number): void => {
     for (const column of missedSince(encoder!)) if (!isUnread(encoder!.lastReason)) misfit(row, column, null)
   }
-  const { unread, write } = encode({ records, rows, file }, shape.own, encoder, onMiss, pickerOf(shape, options, wholeBytesMax))
+  const writer = new TopicFileWriter(memory, { compression: 'none', packed: true }, encoder?.columns)
+  const unread = encode(typing, encoder, onMiss)
   const { wanted = [], added = [], needsReference = false } = encoder?.result() ?? {}
   if (needsReference && options.needsReference !== true) {
     memory.retire()
@@ -137,7 +133,7 @@ export async function typeRecords(connection: DuckDBConnection, typing: Typing):
     const leaf = encoder!.columns.leaves.find(({ path }) => pathName(path) === leafPathOf(column))!
     decodeLeaf(leaf, column, typing, (row, reason) => (reason === null ? misfit(row, column, null) : unread.set(row, reason)))
   }
-  write()
+  write(file, writer)
   for (const [column, sibling] of added.length === 0 ? [] : siblingsOf(named, fields, unspelledIn(shape.fields))) {
     const sql = `SELECT ${rowName} FROM (${relationOf({ fields, own: [] }, literal(file))}) AS t WHERE ${valuesIn([countedIn(sibling, column)], 't')} > 0`
     for (const [found] of (await connection.runAndReadAll(sql)).getRows()) misfit(Number(found), column, sibling)
@@ -146,7 +142,7 @@ export async function typeRecords(connection: DuckDBConnection, typing: Typing):
 }
 
 /** Returns a function that cuts the plain JSON of a record down to the named fields. Its result is valid until the next call. */
-function pickerOf({ fields }: SourceShape, options: Typing['options'], wholeBytesMax: number): (record: RecordCursor) => RecordCursor {
+function pickerOf({ shape: { fields }, options, wholeBytesMax = 0 }: Typing): (record: RecordCursor) => RecordCursor {
   const { byRef, latestId = -1 } = options.schemas ?? {}
   // The picked JSON has no schema id, and so few bytes might pass for a value of the subject's binary schema.
   if (fields.some(({ field }) => field === schemaOwner) || typeof byRef?.get(latestId) === 'object') return record => record

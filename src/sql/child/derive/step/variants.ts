@@ -122,9 +122,9 @@ export class Variants {
     const rejections = new Rejections(connection, shape, statement => this.#over(relationWith(shape, literal(file)), statement))
     const typed: Typed = { ...variant, ...found, skipped: new Set(), rejections }
     await this.#sortOut(typed)
-    const rules =
-      variant.readings === undefined && typed.skipped.size < rows.length ? await exactNumbers(connection, this.#query, shape.fields) : []
-    const groups = rules.length === 0 ? [] : await groupsOf(connection, rules, relationOf(shape, literal(file)), typed.skipped)
+    const rule =
+      variant.readings === undefined && typed.skipped.size < rows.length ? await exactNumbers(connection, this.#query, shape.fields) : null
+    const groups = rule === null ? [] : await groupsOf(connection, rule, relationOf(shape, literal(file)), typed.skipped)
     // Each group has rows whose numbers are read in the same way. The largest group that does not fail is run over this file.
     const main = groups.find(({ misfit }) => misfit === undefined)
     for (const { rows: others, readings, misfit } of groups.filter(group => group !== main)) {

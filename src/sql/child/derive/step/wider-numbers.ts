@@ -27,15 +27,15 @@ const QUERIES_MAX = 200
 const knownRoundings = new Map<string, Map<string, Roundings>>()
 
 /**
- * Returns the rules for reading records that were typed with a DOUBLE where the query has an integer type. A whole number such as `5.0` is
+ * Returns the rule for reading records that were typed with a DOUBLE where the query has an integer type. A whole number such as `5.0` is
  * read as BIGINT again. Fractions are read as DECIMAL if the record has an integer beyond 2^53, or if they meet an integer that the query
  * computes, which may be as large. DuckDB would round such an integer wherever it meets a DOUBLE.
  */
-export async function exactNumbers(connection: DuckDBConnection, query: Query, ofFile: readonly ValueField[]): Promise<Rule[]> {
-  if (ofFile === query.shape.fields) return []
+export async function exactNumbers(connection: DuckDBConnection, query: Query, ofFile: readonly ValueField[]): Promise<Rule | null> {
+  if (ofFile === query.shape.fields) return null
   const integers = new Set(ofTypes(query.shape.fields, /^(integer|long)$/).map(keyOf))
   const doubles = ofTypes(ofFile, /^double$/).filter(column => integers.has(keyOf(column)))
-  if (doubles.length === 0) return []
+  if (doubles.length === 0) return null
   const anyLarge = ofTypes(ofFile, /^(long$|decimal)/).map(column => greatestIn(column, value => `(${isLarge(value)})::INTEGER`))
   const roundings = await roundingsIn(connection, query, doubles)
   const anyMeeting = doubles
@@ -62,7 +62,7 @@ export async function exactNumbers(connection: DuckDBConnection, query: Query, o
     const fraction: Reading = value => `TRY_CAST(${value}::VARCHAR AS DECIMAL(${BIGINT_DIGITS + scale}, ${scale}))`
     return doubles.flatMap((column, at) => (places[at] === 0 || large === 1 ? [[keyOf(column), places[at] === 0 ? whole : fraction]] : []))
   }
-  return [{ measures: [hasLarge, ...measures], readingsOf }]
+  return { measures: [hasLarge, ...measures], readingsOf }
 }
 
 /** Returns the roundings that widening each column would cause, while the other integer columns are BIGINT. */
