@@ -173,11 +173,6 @@ export const rowNumber: Node = {
   exclude_clause: 'NO_OTHER',
 }
 
-/** `SELECT * REPLACE (value AS name) FROM (query)`. */
-export function replacing(query: Node, name: string, value: Node): Node {
-  return selectOf([{ class: 'STAR', type: 'STAR', replace_list: [{ key: name, value }] }], { type: 'SUBQUERY', subquery: { node: query } })
-}
-
 export function selectOf(items: Node[], from: Node = { type: 'EMPTY' }): Node {
   return { type: 'SELECT_NODE', cte_map: {}, select_list: items, from_table: from, aggregate_handling: 'STANDARD_HANDLING' }
 }

@@ -12,7 +12,7 @@ import { computed, elementOf, fieldPathOf, fieldsOf, isOneField, kindOf, memberO
 import type { Origin, Passed } from './origins.ts'
 import { isPart } from './outputs.ts'
 import { ownColumns } from '../relations.ts'
-import { presence } from './source-use.ts'
+import { along, presence } from './source-use.ts'
 import type { SourceUse } from './source-use.ts'
 import {
   elementsAt,
@@ -136,7 +136,8 @@ export class PassedFields {
 
   /** The columns of a source that expressions use. */
   usedOf(source: number): ValueField[] {
-    return this.#parts.uses[source]!.along(this.#used[source]!)
+    const paths = this.#used[source]!.map(path => path.map(folded))
+    return along(paths, this.#parts.uses[source]!.fields)
   }
 
   starsOf(source: number): NonNullable<SourceShape['stars']> {

@@ -20,7 +20,7 @@ import { passItem } from './passed-times.ts'
 import { resolveRecordNames } from './record-names.ts'
 import { SourceUse } from './source-use.ts'
 import { aliasOf, argumentsOf, call, changedBy, changedIn, column, conjunctsOf, integer, namesIn, nodesOf } from '../tree.ts'
-import { nameOf, refusal, replacing, rowNumber, text } from '../tree.ts'
+import { nameOf, refusal, rowNumber, selectOf, text } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** Whether each visible common table expression flows, by its name in lower case. */
@@ -210,7 +210,8 @@ export class Rewriter {
     if (!expressions.some(node => this.#unnests(node))) return select
     this.multiplies = this.mayDrop = this.filters = true
     // The rows of one list leave a SELECT in their order, but a later join may shuffle them.
-    return replacing(select, orderName, call('list_append', column(orderName), rowNumber))
+    const numbered = { key: orderName, value: call('list_append', column(orderName), rowNumber) }
+    return selectOf([{ class: 'STAR', type: 'STAR', replace_list: [numbered] }], { type: 'SUBQUERY', subquery: { node: select } })
   }
 
   #noteKey({ select_list: items = [], from_table: from }: Node, { flowing }: Tables, isInUnion: boolean): void {

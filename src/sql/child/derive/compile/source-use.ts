@@ -93,14 +93,6 @@ export class SourceUse {
     return columnsOf(this.all).some(time => named.has(keyOf(time)) && nanosOf(time) !== undefined)
   }
 
-  /** Returns the columns of the source that the paths lead to. */
-  along(paths: readonly Path[]): ValueField[] {
-    return along(
-      paths.map(path => path.map(folded)),
-      this.fields,
-    )
-  }
-
   /** Returns the nested fields that the source's messages have had at a path, by the names that producers wrote. */
   membersAt(path: Path): Members {
     return path.reduce(
@@ -203,8 +195,8 @@ function baseOf(field: ValueField, isTopLevel: boolean): string {
   return columnOf((ownerOf(field) ?? field.name).replace(/:\w+$| nanos$/, ''), isTopLevel)
 }
 
-/** A struct keeps only the fields that the paths lead to, unless one ends at it. */
-function along(paths: readonly Path[], fields: readonly ValueField[]): ValueField[] {
+/** Returns the columns that the paths, which are in lower case, lead to. A struct keeps only such fields, unless a path ends at it. */
+export function along(paths: readonly Path[], fields: readonly ValueField[]): ValueField[] {
   // Include the main column too: with only `price_string`, the values of `price` would seem to have changed their type.
   const firsts = new Set(
     fields.flatMap(({ name, field }) => (paths.some(([first]) => first === folded(name)) && /^(.+):\w+$/s.exec(field ?? '')?.[1]) || []),

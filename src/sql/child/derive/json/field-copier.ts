@@ -6,7 +6,6 @@ import { RangeCopier } from '../../../../../protocol/records/copy.ts'
 import { braceClose } from '../../../../../storage/values/json/json-syntax.ts'
 import { KnownText } from '../../../../../storage/values/known-text.ts'
 import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
-import type { Notes } from '../../../derive/calls.ts'
 import { separator } from '../../../derive/plan.ts'
 import type { Compiled, Copy, FieldPath, SourceShape } from '../../../derive/plan.ts'
 import type { SchemaMembers } from '../../../derive/schema-members.ts'
@@ -32,11 +31,11 @@ const SEPARATOR = separator.charCodeAt(0)
 
 export class FieldCopier {
   /**
-   * Whether `print` makes the values. Otherwise documents are read only for `notes`, which reports fields that a `*` leaves out, and
+   * Whether `print` makes the values. Otherwise documents are read only for `noteTaker`, which reports fields that a `*` leaves out, and
    * message fields with the same name as a part of the record that the query uses.
    */
   readonly copies: boolean
-  readonly #notes = new NoteTaker()
+  readonly noteTaker = new NoteTaker()
   readonly #message: FieldLocator
   #element: FieldLocator | undefined
   readonly #lists: ListElements
@@ -50,8 +49,8 @@ export class FieldCopier {
   constructor({ members, computed = [] }: Compiled, source: SourceShape, known: SchemaMembers) {
     const { fields, named = fields, copies = [], stars = [], bare = [] } = source
     const unspelled = unspelledIn(named)
-    const readerAt = (path: readonly string[]): FieldLocator => new FieldLocator(new Field(path.join('.'), unspelled), this.#notes)
-    this.#message = new FieldLocator(new Field('', unspelled), this.#notes, bare)
+    const readerAt = (path: readonly string[]): FieldLocator => new FieldLocator(new Field(path.join('.'), unspelled), this.noteTaker)
+    this.#message = new FieldLocator(new Field('', unspelled), this.noteTaker, bare)
     this.#lists = new ListElements(this.#message, readerAt)
     const readerOf = ({ path, listDepth, lists = [] }: FieldPath): FieldLocator =>
       listDepth === undefined || lists.length > 0
@@ -75,18 +74,9 @@ export class FieldCopier {
     for (const star of stars) fieldOf(star).withMembers(star.known.map(name => [name])).isStarred = true
   }
 
-  get notes(): Omit<Notes, 'examples'> {
-    return this.#notes.notes
-  }
-
-  /** The number of the fields in `notes`. */
-  get namesNoted(): number {
-    return this.#notes.fields.size
-  }
-
   /** Takes the document of the next record. Returns false if it is no JSON object. */
   read(bytes: Uint8Array, start: number, end: number, hasRows: boolean): boolean {
-    this.#notes.nextRecord(hasRows)
+    this.noteTaker.nextRecord(hasRows)
     return this.#message.read(bytes, start, end)
   }
 

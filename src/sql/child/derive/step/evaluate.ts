@@ -78,11 +78,11 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
     }
     inARow = failure === undefined ? 0 : inARow + 1
     if (failure !== undefined) failures.push(failure)
-    if (copier.namesNoted > namesNoted) examples.push([partition, record.offset])
-    namesNoted = copier.namesNoted
+    if (copier.noteTaker.fields.size > namesNoted) examples.push([partition, record.offset])
+    namesNoted = copier.noteTaker.fields.size
     done++
     return true
   })
   if (documents.wanted.length > 0) return { ...nothing, wanted: documents.wanted }
-  return { ...result, records: done, failuresInARow: inARow, notes: { ...copier.notes, examples }, batches: batches.finish() }
+  return { ...result, records: done, failuresInARow: inARow, notes: { ...copier.noteTaker.notes, examples }, batches: batches.finish() }
 }
