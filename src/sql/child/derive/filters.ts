@@ -40,29 +40,19 @@ export function filtersOf(
   })
 }
 
-/** Tells the rejected records of one file. */
-export class Rejections {
-  readonly #connection: DuckDBConnection
-  readonly #shape: SourceShape
-  readonly #over: (statement: string) => string
-  readonly #rejected = new Map<string, ReadonlySet<unknown>>()
+/** Returns those of some rows of a file that no condition rejects which reads none of `columns` and `texts`. */
+export type RowFilter = (rows: readonly number[], columns: readonly Column[], texts: readonly FieldPath[]) => Promise<readonly number[]>
 
-  /** `over` makes a statement read the file. */
-  constructor(connection: DuckDBConnection, shape: SourceShape, over: (statement: string) => string) {
-    this.#connection = connection
-    this.#shape = shape
-    this.#over = over
-  }
-
-  /** Returns those of some rows of the file that no condition rejects which reads none of `columns` and `texts`. */
-  async without(rows: readonly number[], columns: readonly Column[], texts: readonly FieldPath[]): Promise<readonly number[]> {
+/** Returns the filter for one file. `over` makes a statement read that file. */
+export function rowFilterOf(connection: DuckDBConnection, shape: SourceShape, over: (statement: string) => string): RowFilter {
+  const rejected = new Map<string, ReadonlySet<unknown>>()
+  return async (rows, columns, texts) => {
     const doubted = columns.map(({ names }) => names.map(folded))
-    for (const { rejects, paths } of this.#shape.filters ?? []) {
-      if (texts.some(text => rejects.includes(`${textsName}, '${this.#shape.texts!.findIndex(one => one === text)}'`))) continue
+    for (const { rejects, paths } of shape.filters ?? []) {
+      if (texts.some(text => rejects.includes(`${textsName}, '${shape.texts!.findIndex(one => one === text)}'`))) continue
       if (paths.some(path => doubted.some(other => startsWith(path, other) || startsWith(other, path)))) continue
-      if (!this.#rejected.has(rejects))
-        this.#rejected.set(rejects, new Set((await this.#connection.runAndReadAll(this.#over(rejects))).getColumns()[0]))
-      rows = rows.filter(row => !this.#rejected.get(rejects)!.has(row))
+      if (!rejected.has(rejects)) rejected.set(rejects, new Set((await connection.runAndReadAll(over(rejects))).getColumns()[0]))
+      rows = rows.filter(row => !rejected.get(rejects)!.has(row))
     }
     return rows
   }

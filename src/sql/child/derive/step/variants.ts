@@ -13,7 +13,8 @@ import { literal } from '../../../sql-text.ts'
 import { parsesJson } from './documents.ts'
 import type { DocumentFailure, Documents } from './documents.ts'
 import { FieldTexts } from './field-texts.ts'
-import { Rejections } from '../filters.ts'
+import { rowFilterOf } from '../filters.ts'
+import type { RowFilter } from '../filters.ts'
 import { changesFor, withChanges } from './other-types.ts'
 import type { Change, Misfit } from './other-types.ts'
 import { groupsOf, relationWith } from '../readings.ts'
@@ -48,7 +49,7 @@ interface Variant extends Pick<Typing, 'rows' | 'wholeBytesMax'> {
 interface Typed extends Variant, TypedRecords {
   /** The records that have failed, or have gone to another variant. */
   readonly skipped: Set<number>
-  readonly rejections: Rejections
+  readonly filter: RowFilter
 }
 
 /** A step with many failures or variants ends early after this time, so that other topics get their turn. */
@@ -119,8 +120,8 @@ export class Variants {
     const found = await typeRecords(connection, { ...variant, records: this.#records, documents: this.#documents, shape, options, file })
     if (found.wanted.length > 0) return found.wanted
     this.#texts?.writeBeside(file, rows)
-    const rejections = new Rejections(connection, shape, statement => this.#over(relationWith(shape, literal(file)), statement))
-    const typed: Typed = { ...variant, ...found, skipped: new Set(), rejections }
+    const filter = rowFilterOf(connection, shape, statement => this.#over(relationWith(shape, literal(file)), statement))
+    const typed: Typed = { ...variant, ...found, skipped: new Set(), filter }
     await this.#sortOut(typed)
     const rule =
       variant.readings === undefined && typed.skipped.size < rows.length ? await exactNumbers(connection, this.#query, shape.fields) : null
@@ -184,14 +185,14 @@ export class Variants {
 
   /** `columns` and `texts` are those that lack a value of the records. */
   async #fail(
-    { rows, changes, skipped, rejections }: Typed,
+    { rows, changes, skipped, filter }: Typed,
     some: readonly number[],
     path: readonly string[],
     columns: readonly Column[],
     texts: readonly FieldPath[] = [],
   ): Promise<void> {
     for (const at of some) skipped.add(at)
-    for (const at of await rejections.without(some, [...columns, ...changes.map(({ column }) => column)], texts))
+    for (const at of await filter(some, [...columns, ...changes.map(({ column }) => column)], texts))
       this.outcome.faults.set(rows[at]!, { kind: 'type', field: path.join('.') })
   }
 }
