@@ -31,6 +31,7 @@ import {
 import { unnestBeside, unnestColumnsOf, unnestedBy, unquoted } from './text-syntax.ts'
 import type { TextOperand } from './text-syntax.ts'
 import { aliasOf, argumentsOf, call, cast, changedIn, column as columnNode, joinsIn, namesIn, nodesOf, tablesIn, text } from '../tree.ts'
+import { operator } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** A relation whose rows come from sources. */
@@ -383,7 +384,8 @@ export class PassedFields {
       const isList = column?.origins.every(origin => kindOf(origin) === 'list') === true
       const isBinary = column?.origins.every(origin => (isList ? elementOf(origin, true) : origin).path.at(-1)?.type === 'binary') === true
       const json = isBinary ? jsonOf(column) : undefined
-      return json && names.slice(length).reduce(memberNode, isList ? call('from_json', json, text('["JSON"]')) : cast(json, 'JSON'))
+      const whole = json && (isList ? call('from_json', json, text('["JSON"]')) : cast(json, 'JSON'))
+      return whole && names.slice(length).reduce((object, name) => operator('STRUCT_EXTRACT', object, text(name)), whole)
     }
     for (const part of [...(select.select_list ?? []), { clauses }] as Node[]) {
       const former = part.class !== undefined && part.class !== 'STAR' && part.alias === undefined ? structuredClone(part) : undefined
@@ -439,10 +441,6 @@ export class PassedFields {
       return { ...column, name: star.rename_list?.find(({ key }) => folded(key.column) === name)?.value ?? column.name }
     })
   }
-}
-
-function memberNode(object: Node, name: string): Node {
-  return { class: 'OPERATOR', type: 'STRUCT_EXTRACT', children: [object, text(name)] }
 }
 
 function columnOf({ columns }: Relation, name: string): Passed | undefined {
