@@ -16,6 +16,7 @@ import { StoreError, isFull } from '../objects/object-store.ts'
 import { journalKey } from '../paths.ts'
 import { backoffMs, retry } from '../tasks/retry.ts'
 import { SingleFlight } from '../tasks/single-flight.ts'
+import { withTimeout } from '../tasks/timeout.ts'
 import type { LogVersion } from '../types.ts'
 import { assertNever } from '../types.ts'
 import type { JournalChange, JournalEntry } from './entries.ts'
@@ -77,6 +78,8 @@ interface Known extends Pick<JournalState, 'version' | 'commitId'> {
 
 /** Most entries that a poll reads between two checks of the floor. */
 const entriesPerCheck = 32
+/** On a store that locks keys, the floor is listed if the read that can spare the listing takes longer than this. */
+const witnessWaitMs = 1000
 /** Entries that `newestEntries` returns. */
 const entriesKept = 4
 
@@ -346,8 +349,13 @@ export class Journal {
   async #isTrimmed(version: LogVersion, known: Known): Promise<boolean> {
     if (!this.#mayBeTrimmed(version)) return false
     const isWitness = known.version < version && this.#mayBeTrimmed(known.version) && this.#floor.isRecent(known.currentAt)
-    if (isWitness && (await this.#log.read(known.version))?.commitId === known.commitId) return false
-    return version < (await this.#floor.read())
+    const isBelowFloor = async (): Promise<boolean> => version < (await this.#floor.read())
+    if (!isWitness) return await isBelowFloor()
+    const checked = this.#log.read(known.version).then(entry => entry?.commitId !== known.commitId && isBelowFloor())
+    if (!this.#locksKeys) return await checked
+    // While a MinIO host hangs, a read of an existing object takes 30 s, but a listing does not.
+    const early = await withTimeout(this.#env.clock, witnessWaitMs, checked)
+    return early ?? (await Promise.race([checked, isBelowFloor().catch(() => checked)]))
   }
 
   /** Like `PutIfAbsentLog.append`, but checks the floor, because winning a key that was trimmed does not put the entry into the journal. */

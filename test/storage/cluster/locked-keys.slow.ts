@@ -212,8 +212,7 @@ scenario('while reads take 30 s, three brokers with locked segments do not wait 
     else if (operation.startsWith('get') && (await s.cluster.store.head(key)) !== null) await s.cluster.pass(30_000)
   })
   const pauseMs = await s.cluster.produce(topics)
-  // Each append reads the previous entry, to check that the journal was not trimmed. These reads must overlap.
-  assert.ok(pauseMs < 15_000 + 30_000, `${pauseMs} ms`)
+  assert.ok(pauseMs < 15_000, `${pauseMs} ms`)
   const state = await s.cluster.state()
   assert.deepEqual(
     engines.map(({ lane }) => skipsOf(state, lane).length),
