@@ -87,6 +87,30 @@ test('a damaged file that has gone missing does not delay the check of a restore
     { sharesFiles: false, maintenance: { mergesFiles: true } },
   ))
 
+test('a deletion waits for the check of one damaged file, not of all', () =>
+  World.run(
+    async world => {
+      const topic = await world.topic('orders', 6)
+      mock.method(topic.led.committedFiles, 'read', () => null)
+      await topic.flush('a', 'a')
+      for (const key of 'bcdefg') await topic.flush(key, key)
+      const keys = topic.partitions.slice(1).map(partition => `${topic.led.table.location}/${topic.snapshot.files(partition)[3].path}`)
+      for (const key of keys) {
+        const bytes = Uint8Array.from(await world.objects.get(key))
+        await world.objects.put(key, [bytes.with(bytes.length - 30, bytes.at(-30) ^ 1)])
+      }
+      await world.until(() => damagesOf(topic.led.table).length === keys.length)
+      await world.env.clock.sleep(60_000)
+      const [read, reading] = [new Set(), Promise.withResolvers()]
+      world.gate = (_operation, key) => (keys.includes(key) ? (read.add(key), reading.resolve(), world.env.clock.sleep(2000)) : undefined)
+      await reading.promise
+      await topic.deleteRecords(0, 1)
+      await world.until(() => topic.snapshot.files(0)[0].first >= 1)
+      assert.ok(read.size <= 2, `${read.size} files`)
+    },
+    { sharesFiles: false, maintenance: { mergesFiles: true } },
+  ))
+
 test('deleted records leave a file that was damaged, as soon as it can be read', () =>
   run(async world => {
     const topic = await world.topic('orders', 1)
