@@ -81,9 +81,13 @@ export class Heartbeat {
     return Math.max(this.#tookMs, env.clock.monotonic() - this.#renewedMs - options.session.intervalMs)
   }
 
-  /** Whether the newest successful renewal was a spare heartbeat. */
+  /** Whether only spare heartbeats have succeeded for a session timeout. */
   get isOnSpare(): boolean {
-    return this.#renewedMs > this.#heartbeatMs
+    return this.#renewedMs > this.#heartbeatMs && this.#seemsLocked
+  }
+
+  get #seemsLocked(): boolean {
+    return this.#deps.env.clock.monotonic() - this.#heartbeatMs >= this.#deps.options.session.timeoutMs
   }
 
   /** Whether the last heartbeat reported this process as stuck. */
@@ -141,7 +145,7 @@ export class Heartbeat {
     if (this.#steadilyStalledMs() > SPARE_TIMEOUTS_MAX * timeoutMs) return await written
     const spare = this.#confirmQuickWrites().then(areQuick => areQuick && this.#writeSpare())
     // Verdicts rest on the result. Unless the key seems locked, the store may be just as slow for the heartbeats of the peers.
-    if (env.clock.monotonic() - this.#heartbeatMs < timeoutMs) return await written
+    if (!this.#seemsLocked) return await written
     return await Promise.race([written.then(isWritten => isWritten || spare), spare.then(isWritten => isWritten || written)])
   }
 

@@ -45,6 +45,8 @@ class Watch {
   silentMs = 0
   /** Whether a renewal was seen since the watch began. */
   hasRenewed = false
+  /** Whether the last listing of the spare heartbeats has succeeded. */
+  isListed = false
   /** When the last spare heartbeat that was seen was written. */
   #spareMs = -Infinity
   /** Whether the last sign of life was a spare heartbeat, so that `heartbeat` is outdated. */
@@ -168,7 +170,7 @@ export class Watcher {
   }
 
   async #check(watches: readonly Watch[]): Promise<void> {
-    const { env, store, locksKeys, renew, wake, signal } = this.#deps
+    const { env, store, locksKeys, renew, isOnSpare, wake, signal } = this.#deps
     if (locksKeys?.() === true) for (const watch of watches) if (watch.mayHaveSpare) void this.#checkSpares(watch)
     const patiences = watches.filter(watch => watch.isOverdue).map(watch => watch.patienceMs)
     // A store that accepts no writes silences all brokers. Test that now, because this broker's heartbeat interval may be too long to
@@ -176,19 +178,21 @@ export class Watcher {
     const counts = patiences.length === 0 || (await within(env.clock, Math.min(...patiences), renew(), signal)) === true
     const check = async (watch: Watch): Promise<void> => {
       const heartbeat = await within(env.clock, watch.patienceMs, readHeartbeat(store, watch.broker.incarnation), signal)
-      watch.saw(heartbeat, counts, env.clock.monotonic())
+      const mayMissSpare = isOnSpare() && watch.isOverdue && !watch.isListed
+      watch.saw(heartbeat, counts && !mayMissSpare, env.clock.monotonic())
       if (watch.isOverdue && !watch.hasRenewed && !signal.aborted) wake?.(watch.broker)
     }
     if (!signal.aborted) await Promise.all(watches.map(check))
   }
 
-  /** Returns whether the listing has succeeded. No check waits for it, so a listing that is slow or fails does not delay the count. */
+  /** Returns whether the listing has succeeded. A listing that is slow or fails delays a verdict only if this broker needs spares. */
   async #checkSpares(watch: Watch): Promise<boolean> {
     const { env, store, signal } = this.#deps
     const { broker, session } = watch
     const spareMs = await within(env.clock, watch.patienceMs, spareHeartbeatMs(store, broker.incarnation, session.intervalMs), signal)
     if (typeof spareMs === 'number') watch.sawSpare(spareMs)
-    return spareMs !== undefined
+    watch.isListed = spareMs !== undefined
+    return watch.isListed
   }
 
   async #fenceSilent(watch: Watch): Promise<void> {

@@ -355,7 +355,7 @@ export class Journal {
     if (!this.#locksKeys) return await checked
     // While a MinIO host hangs, a read of an existing object takes 30 s, but a listing does not.
     const early = await withTimeout(this.#env.clock, witnessWaitMs, checked)
-    return early ?? (await Promise.race([checked, isBelowFloor().catch(() => checked)]))
+    return early ?? (await Promise.race([checked, this.#end.withRead(isBelowFloor()).catch(() => checked)]))
   }
 
   /** Like `PutIfAbsentLog.append`, but checks the floor, because winning a key that was trimmed does not put the entry into the journal. */

@@ -28,8 +28,12 @@ export class ListedEnd {
   async isAt(version: LogVersion, waitMs: number): Promise<boolean> {
     if (this.#listing.running !== null) return false
     const listing = this.#listing.run(async () => !(await isListed(this.#store, journalKey(version + 1))))
-    // A host that is cut off from the others still lists its own drive, but answers no read.
-    const answers = await within(this.#clock, waitMs, Promise.all([listing, this.#store.get(unusedKey)]))
-    return answers?.[0] === true
+    return (await within(this.#clock, waitMs, this.withRead(listing))) === true
+  }
+
+  /** Settles as `listing` does, once a read is answered too: a host that is cut off from the others lists its own drive, but reads nothing. */
+  async withRead<T>(listing: Promise<T>): Promise<T> {
+    const [listed] = await Promise.all([listing, this.#store.get(unusedKey)])
+    return listed
   }
 }

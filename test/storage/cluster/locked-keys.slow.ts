@@ -399,3 +399,23 @@ scenario(
   },
   { session: { intervalMs: 300, timeoutMs: 1000 } },
 )
+
+scenario('blocked heartbeats that come free one after the other cause no failover, although listings fail', async s => {
+  const endsMs = new Map(s.nodes.map(({ broker }, at) => [heartbeatKey(broker.engine.incarnation), s.now() + 30_000 + 1500 * at]))
+  s.gateAll((operation, key) =>
+    operation === 'list' ? away() : operation === 'put' ? s.cluster.pass(Math.max(0, (endsMs.get(key) ?? 0) - s.now())) : undefined,
+  )
+  await s.cluster.pass(60_000)
+  s.gateAll(null)
+  await s.assertNoFailover()
+})
+
+scenario('a dead broker is replaced while heartbeats take 3.5 s and listings fail', async s => {
+  const keys = s.nodes.map(({ broker }) => heartbeatKey(broker.engine.incarnation))
+  s.gateAll((operation, key) =>
+    operation === 'list' ? away() : operation === 'put' && keys.includes(key) ? s.cluster.pass(3500) : undefined,
+  )
+  await s.cluster.pass(20_000)
+  s.leader.kill()
+  await s.cluster.until(async () => (await s.cluster.liveIds()).length < 3, 30_000)
+})

@@ -1,8 +1,10 @@
 /** On MinIO a read locks its key, so a periodic poll lists the journal's next key instead. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { trimLevel } from '../../../storage/journal/cluster-changes.ts'
 import { journalRetentionMinMs } from '../../../storage/journal/floor.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
+import { raisesTo } from '../../../storage/journal/levels.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { journalKey } from '../../../storage/paths.ts'
@@ -53,6 +55,22 @@ test('a periodic poll fails if reads fail, although listings are answered', asyn
   s.get.mock.mockImplementation(() => Promise.reject(new StoreError('timeout', 'no answer')))
   for (let i = 0; i < 3; i++) await assert.rejects(s.poll(), { kind: 'timeout' })
   assert.equal(s.list.mock.callCount(), 1)
+})
+
+test('an append does not trust a listing of the floor while reads fail', async t => {
+  const s = await setUp(t)
+  const allocate = () =>
+    s.reader.append(({ nextProducerId: from }) => [{ type: 'producer-ids-allocated', from, to: from + 1, incarnation: 1 }])
+  await s.env.run(s.reader.append(state => raisesTo(state, trimLevel)))
+  for (let i = 0; i < 2; i++) await s.env.run(allocate())
+  const endMs = s.env.clock.monotonic() + 20_000
+  s.get.mock.mockImplementation(async () => {
+    await s.env.clock.sleep(5000)
+    if (s.env.clock.monotonic() < endMs) throw new StoreError('unavailable', 'status 503')
+    return null
+  })
+  await s.env.run(allocate())
+  assert.ok(s.env.clock.monotonic() >= endMs)
 })
 
 test('a listing that hangs delays only one poll, by a second', async t => {
