@@ -76,6 +76,18 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await rows("SELECT id FROM t, unnest(payment) u(e) WHERE e.brand = 'x'"), ['0 type payment'])
   })
 
+  await t.test('so is one inside a recursive part', async () => {
+    const [first, second] = [[], ['int']].map(more =>
+      avro(record('R', { id: 'int', u: ['null', 'string', ...more], parent: ['null', 'R'], kids: { type: 'array', items: 'R' } })),
+    )
+    const nested = second(1, 0, 1, 7, 2, 5, 0, 0, 1, 8, 2, 6, 0, 0, 0)
+    const rows = (item: string) => run(`SELECT ${item} AS r FROM t`, first(0, 0, 0, 0), nested)
+    assert.deepEqual(await rows('parent.id'), ['{"r":7}'])
+    assert.deepEqual(await rows("parent ->> 'id'"), ['{"r":"7"}'])
+    assert.deepEqual(await rows('[k.id FOR k IN kids]'), ['{"r":[8]}'])
+    assert.deepEqual(await rows('to_json(parent)'), ['{"r":{"id":7,"u":{"int":5},"parent":null,"kids":[]}}'])
+  })
+
   await t.test('a long beside a double is not rounded', async () => {
     const large = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('8280808080808020')])
     const [first, second] = [[], ['long']].map(more => orders(['null', 'double', ...more]))

@@ -70,6 +70,11 @@ export const [nullText, trueText] = [knownText('null'), knownText('true')]
 export const unresolvedName = '?'
 export const [bracketOpen, bracketClose] = [0x5b, 0x5d]
 
+/** Whether the value at a path in `lost` is printed under the name of its type, so that the JSON around it lacks nothing. */
+export function isUnresolved(lost: string): boolean {
+  return lost.endsWith(`.${unresolvedName}`)
+}
+
 /** For each type, a column that holds one value between reading and printing. Its path is the name of the type. */
 const scratch = new Map<string, LeafColumn>()
 

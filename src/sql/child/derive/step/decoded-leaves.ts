@@ -1,5 +1,6 @@
 /** Replaces the bytes in the columns of decoded fields (`src/sql/derive/decoded-fields.ts`) by their JSON, before DuckDB reads them. */
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
+import { isUnresolved } from '../../../../../storage/values/documents/document-printer.ts'
 import type { DocumentPrinter } from '../../../../../storage/values/documents/document-printer.ts'
 import { printBase64 } from '../../../../../storage/values/documents/leaf-json.ts'
 import { levelAt } from '../../../../../storage/values/leaf-column.ts'
@@ -29,7 +30,7 @@ export function decodeLeaf(
       const part = parts.get(printer)
       out.used = 0
       const fault = part?.print(bytes, start, end) ?? null
-      if (fault !== null || (part?.lost.length ?? 0) > 0) fail(row, fault)
+      if (fault !== null || part?.lost.every(isUnresolved) === false) fail(row, fault)
       // Another version of the schema may have plain bytes in the field.
       if (out.used === 0) printBase64(out, bytes, start, end)
       leaf.setBytes(entry, out.bytes, 0, out.used)
