@@ -88,6 +88,18 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await rows('to_json(parent)'), ['{"r":{"id":7,"u":{"int":5},"parent":null,"kids":[]}}'])
   })
 
+  await t.test('bytes that a union gains beside its text are a new type', async () => {
+    const [first, second] = [[], ['bytes', 'int']].map(more => orders(['null', 'string', ...more]))
+    const binary = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('04ff01')])
+    const rows = (sql: string) => run(sql, first(0, 0), second(1, 1, 'a'), binary(second(2, 2)))
+    assert.deepEqual(await rows('SELECT payment AS p FROM t'), ['{"p":"a"}', '{"p":{"bytes":"/wE="}}'])
+    assert.deepEqual(await rows("SELECT id FROM t WHERE payment = 'a'"), ['{"id":1}', '1 type payment'])
+    const [struct, wider] = [[], ['bytes']].map(more => orders(['string', 'long', ...more]))
+    assert.deepEqual(await run('SELECT payment AS p FROM t', struct(0, 0, 'a'), binary(wider(1, 2))), [
+      '{"p":{"string":null,"long":null,"bytes":"/wE="}}',
+    ])
+  })
+
   await t.test('a long beside a double is not rounded', async () => {
     const large = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('8280808080808020')])
     const [first, second] = [[], ['long']].map(more => orders(['null', 'double', ...more]))

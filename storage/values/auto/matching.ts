@@ -84,7 +84,9 @@ export function matchBranches(
   // In a struct, a newer writer's number keeps a field of its own if that of another branch might round it.
   const keepsExact = reader.queried === 'newer' && read.length > 1
   const isRounded = (from: LayoutType, to: LayoutType): boolean => keepsExact && (from === 'long' || to === 'float')
-  for (const own of written.filter(branch => !matches.has(branch) && branch[1] === baseOf(branch[1], writer))) {
+  // Its bytes keep their own branch too, because they need not be a text.
+  const mayShare = ([, type]: LayoutField): boolean => type === baseOf(type, writer) && !(reader.queried === 'newer' && type === 'bytes')
+  for (const own of written.filter(branch => !matches.has(branch) && mayShare(branch))) {
     const shared = read.find(([, to]) => isPromoted(own[1], to) && !isRounded(own[1], to))
     if (shared !== undefined) matches.set(own, shared)
   }
