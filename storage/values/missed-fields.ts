@@ -29,13 +29,21 @@ const fieldLengthMax = 300
 
 export class MissedFields {
   readonly #counters = new Map<string, MissCounter>()
+  readonly #taken = new Map<MissCounter, number>()
+  readonly #isWatched: ((field: string) => boolean) | undefined
+
+  /** A field that `isWatched` is always counted by its whole name. */
+  constructor(isWatched?: (field: string) => boolean) {
+    this.#isWatched = isWatched
+  }
 
   counter(field: string, reason: MissReason): MissCounter {
-    const shown = field.slice(0, fieldLengthMax)
+    const isWatched = this.#isWatched?.(field) === true
+    const shown = isWatched ? field : field.slice(0, fieldLengthMax)
     const key = `${reason} ${shown}`
     const known = this.#counters.get(key)
     if (known !== undefined) return known
-    if (this.#counters.size >= namedMax && field !== '*') return this.counter('*', reason)
+    if (this.#counters.size >= namedMax && field !== '*' && !isWatched) return this.counter('*', reason)
     const counter = { field: shown, reason, values: 0 }
     this.#counters.set(key, counter)
     return counter
@@ -50,6 +58,13 @@ export class MissedFields {
       counter.values += one.values
     }
     return first
+  }
+
+  /** Returns the fields whose counts have grown since the last call. */
+  takeNew(): MissedField[] {
+    const grown = [...this.#counters.values()].filter(counter => counter.values > (this.#taken.get(counter) ?? 0))
+    for (const counter of grown) this.#taken.set(counter, counter.values)
+    return grown
   }
 
   list(): MissedField[] {

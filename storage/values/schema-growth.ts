@@ -35,6 +35,8 @@ export interface GrowthLimits {
   readonly maps?: readonly string[]
   /** Whether a field keeps one column while its type widens. */
   readonly widens?: boolean
+  /** Whether the missed values of a field are counted by its name, however many other fields have some. */
+  readonly isWatched?: (field: string) => boolean
 }
 
 /** The column type that a value needs. Null for a null value, which implies no type. */
@@ -57,7 +59,7 @@ export class ValueSchema {
   readonly root = new FieldNode(null, '', 'struct', false, -1)
   /** Leaves in the order in which they were found. */
   readonly leaves: FieldNode[] = []
-  readonly missed = new MissedFields()
+  readonly missed: MissedFields
   /** Whether a limit has left a field of a registered schema without a column. `missed` does not count its values. */
   hasCutSchema = false
   /** The objects of JSON with a field for which no column was left. */
@@ -84,8 +86,9 @@ export class ValueSchema {
   constructor(
     table: readonly ValueField[],
     added: readonly ValueField[],
-    { columnsMax, isFixed = false, maps = [], widens = false, declaredMax = widens ? declaredColumnsMax : 0 }: GrowthLimits,
+    { columnsMax, isFixed = false, maps = [], widens = false, declaredMax = widens ? declaredColumnsMax : 0, isWatched }: GrowthLimits,
   ) {
+    this.missed = new MissedFields(isWatched)
     this.widens = widens
     this.#columnsMax = columnsMax
     this.#declaredMax = Math.max(columnsMax, declaredMax)

@@ -162,6 +162,11 @@ export class ValueEncoder {
     return this.#schema.missed.list()
   }
 
+  /** Returns the fields that have missed a value since the last call. */
+  takeMisses(): MissedField[] {
+    return this.#schema.missed.takeNew()
+  }
+
   /** To be called before a row group ends. */
   cut(): void {
     this.#leavesAtCut ??= this.columns.leaves.length

@@ -100,6 +100,17 @@ test('changes of the schema of a source', async t => {
     ])
   })
 
+  await t.test('values of a new type in many fields fail only a query that names one of these', async () => {
+    const names = Array.from({ length: 60 }, (_, at) => `f${at}`)
+    const [first, second] = [[], ['int']].map(more =>
+      avro(record('Wide', { id: 'int', ...Object.fromEntries(names.map(name => [name, ['null', 'string', ...more]])) })),
+    )
+    const records = [second(1, ...names.flatMap(() => [2, 5])), second(2, ...names.slice(1).flatMap(() => [2, 5]), 1, 'a')]
+    const rows = (sql: string) => run(sql, first(0, ...names.map(() => 0)), ...records)
+    assert.deepEqual(await rows('SELECT id + 1 AS n FROM t'), ['{"n":2}', '{"n":3}'])
+    assert.deepEqual(await rows("SELECT id + 1 AS n FROM t WHERE f59 = 'a'"), ['{"n":3}', '0 type f59'])
+  })
+
   await t.test('a long beside a double is not rounded', async () => {
     const large = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('8280808080808020')])
     const [first, second] = [[], ['long']].map(more => orders(['null', 'double', ...more]))

@@ -8,7 +8,6 @@ import { printLeaf } from '../../../../../storage/values/documents/leaf-json.ts'
 import { knownText } from '../../../../../storage/values/known-text.ts'
 import { skipEntries } from '../../../../../storage/values/layout/codec.ts'
 import { LeafCursor } from '../../../../../storage/values/layout/leaf-cursor.ts'
-import type { MissedField } from '../../../../../storage/values/missed-fields.ts'
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { listStep, mapStep, repetitionOf } from '../../../../../storage/values/repeats.ts'
 import { ValueEncoder } from '../../../../../storage/values/value-encoder.ts'
@@ -46,8 +45,8 @@ export function typedDocumentsOf(
   let found: Pick<ValueOptions, 'added' | 'maps'> = { added: [] }
   for (let attempt = 1; ; attempt++) {
     const encoder = new ValueEncoder({ ...options, columnsMax: SCHEMA_COLUMNS_MAX, table: [], ...found })
-    const [outcomes, missedSince] = [[] as (AsBytesReason | string[] | undefined)[], newMisses()]
-    const lost = (): string[] => missedSince(encoder).flatMap(({ field, reason }) => (reason === 'repeated' ? [] : field))
+    const outcomes: (AsBytesReason | string[] | undefined)[] = []
+    const lost = (): string[] => encoder.takeMisses().flatMap(({ field, reason }) => (reason === 'repeated' ? [] : field))
     records.forEach((record, row) => {
       if (row === rows[outcomes.length])
         outcomes.push(encoder.take(record, outcomes.length) ? undefined : isUnread(encoder.lastReason) ? encoder.lastReason! : lost())
@@ -140,13 +139,4 @@ class Assembler {
     if (first === undefined) this.#out.ascii('null')
     else first.print()
   }
-}
-
-/** Returns a function that returns what the encoder has missed since its last call. */
-export function newMisses(): (encoder: ValueEncoder) => MissedField[] {
-  const counts = new Map<string, number>()
-  return encoder =>
-    encoder.missed.filter(
-      ({ field, reason, values }) => counts.get(`${reason} ${field}`) !== values && counts.set(`${reason} ${field}`, values),
-    )
 }

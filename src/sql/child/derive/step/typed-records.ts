@@ -8,6 +8,7 @@ import { RecordCursor } from '../../../../../protocol/records/record.ts'
 import { RowColumns } from '../../../../../storage/parquet/row-columns.ts'
 import { TopicFileWriter } from '../../../../../storage/parquet/topic-file-writer.ts'
 import { ColumnKernel } from '../../../../../storage/values/kernel/column-kernel.ts'
+import type { MissedField } from '../../../../../storage/values/missed-fields.ts'
 import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import { ValueEncoder } from '../../../../../storage/values/value-encoder.ts'
 import { joinedFields, pathName, schemaOwner } from '../../../../../storage/values/value-fields.ts'
@@ -22,7 +23,6 @@ import { literal } from '../../../sql-text.ts'
 import { FieldPicker } from '../json/field-picker.ts'
 import { decodeLeaf } from './decoded-leaves.ts'
 import type { Documents } from './documents.ts'
-import { newMisses } from './typed-documents.ts'
 import type { SourceOptions } from './typed-documents.ts'
 import { locate } from './locate.ts'
 import { isTime } from '../nanoseconds.ts'
@@ -108,16 +108,17 @@ function write(file: string, writer: TopicFileWriter): void {
 export async function typeRecords(connection: DuckDBConnection, typing: Typing): Promise<TypedRecords> {
   const { shape, options, file } = typing
   const named = columnsOf(shape.fields)
-  const columnsMax = options.columnsMax + 2 * named.length
-  const encoder =
-    named.length === 0
-      ? null
-      : new ValueEncoder({ ...options, columnsMax, table: shape.fields, added: [] }, memory.takeSpare(), new ColumnKernel())
-  const [misfits, missedSince] = [new Map<number, Map<Column, Column | null>>(), missesOf(named, shape.exact ?? [])]
+  const [columnsMax, columnOf] = [options.columnsMax + 2 * named.length, finderOf(named)]
+  const own = { columnsMax, table: shape.fields, added: [], isWatched: (field: string) => columnOf(field) !== undefined }
+  const encoder = named.length === 0 ? null : new ValueEncoder({ ...options, ...own }, memory.takeSpare(), new ColumnKernel())
+  const misfits = new Map<number, Map<Column, Column | null>>()
   const misfit = (row: number, column: Column, other: Column | null): unknown =>
     misfits.set(row, (misfits.get(row) ?? new Map<Column, Column | null>()).set(column, other))
   const onMiss = (row: number): void => {
-    for (const column of missedSince(encoder!)) if (!isUnread(encoder!.lastReason)) misfit(row, column, null)
+    for (const miss of encoder!.takeMisses()) {
+      const column = isUnread(encoder!.lastReason) ? undefined : columnOf(miss.field)
+      if (column !== undefined && isMisfit(column, miss, shape)) misfit(row, column, null)
+    }
   }
   const writer = new TopicFileWriter(memory, { compression: 'none', packed: true }, encoder?.columns)
   const unread = encode(typing, encoder, onMiss)
@@ -182,19 +183,16 @@ function addOwnColumns(record: RecordCursor, own: Record<'key' | 'value' | 'head
   memory.end()
 }
 
-/** Returns a function that returns the named columns which have missed a value since its last call. */
-function missesOf(named: readonly Column[], exact: readonly string[]): (encoder: ValueEncoder) => Column[] {
+/** Returns a function that returns the named column of a field, as the encoder names it in a miss. */
+function finderOf(named: readonly Column[]): (field: string) => Column | undefined {
   const byName = new Map(named.flatMap(column => [column.names, column.fields].map(path => [path.join('.'), column] as const)))
-  const missedSince = newMisses()
-  return encoder =>
-    missedSince(encoder).flatMap(({ field, reason }) => {
-      // The encoder names only a limited number of fields, and reports the rest as `*`, which may be any field.
-      if (field === '*') return reason === 'type' || reason === 'number' ? named : []
-      const column = byName.get(field) ?? byName.get(field.replaceAll('.*', ''))
-      if (column === undefined || reason === 'map') return []
-      const lacksNanos = isTime(column) && (reason === 'number' || reason === 'limit')
-      return lacksNanos && !exact.includes(column.names[0]!) ? [] : [column]
-    })
+  return field => byName.get(field) ?? byName.get(field.replaceAll('.*', ''))
+}
+
+/** Whether a miss is a misfit of its column. Nanoseconds count only in the `exact` columns. */
+function isMisfit(column: Column, { reason }: MissedField, { exact = [] }: SourceShape): boolean {
+  const lacksNanos = isTime(column) && (reason === 'number' || reason === 'limit')
+  return reason !== 'map' && (!lacksNanos || exact.includes(column.names[0]!))
 }
 
 /** A list or map with items of another type counts even if it is empty, because the named column is then NULL. */
