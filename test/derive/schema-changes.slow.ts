@@ -111,6 +111,18 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await rows("SELECT id + 1 AS n FROM t WHERE f59 = 'a'"), ['{"n":3}', '0 type f59'])
   })
 
+  await t.test('bytes that are no text are part of the text around them, but are not copied', async () => {
+    const [first, second] = ['string', 'bytes'].map(type =>
+      proto(`message M { N d = 1; } message N { int32 k = 1; ${type} u = 2; N n = 3; }`),
+    )
+    const rows = (item: string) => run(`SELECT ${item} AS r FROM t`, first('0a00'), second('0a0e 0802 1202ff01 1a06 0803 1202ff01'))
+    assert.deepEqual(await rows("d ->> 'k'"), ['{"r":"2"}'])
+    assert.deepEqual(await rows("d.n ->> 'k'"), ['{"r":"3"}'])
+    assert.deepEqual(await rows("d ->> 'u'"), [JSON.stringify({ r: '{"bytes":"/wE="}' })])
+    assert.deepEqual(await rows('d'), ['0 type d'])
+    assert.deepEqual(await rows('upper(d.u)'), ['0 type d.u'])
+  })
+
   await t.test('a long beside a double is not rounded', async () => {
     const large = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('8280808080808020')])
     const [first, second] = [[], ['long']].map(more => orders(['null', 'double', ...more]))

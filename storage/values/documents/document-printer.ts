@@ -68,11 +68,13 @@ const BYTES_PER_BYTE = 8
 export const [nullText, trueText] = [knownText('null'), knownText('true')]
 /** Ends the path in `lost` of a field whose value has a type that the reader lacks. It is printed as an object with that type's name. */
 export const unresolvedName = '?'
+/** The same for bytes that are not valid UTF-8 where the reader has a text. */
+export const notTextName = '?bytes'
 export const [bracketOpen, bracketClose] = [0x5b, 0x5d]
 
 /** Whether the value at a path in `lost` is printed under the name of its type, so that the JSON around it lacks nothing. */
 export function isUnresolved(lost: string): boolean {
-  return lost.endsWith(`.${unresolvedName}`)
+  return lost.endsWith(`.${unresolvedName}`) || lost.endsWith(`.${notTextName}`)
 }
 
 /** For each type, a column that holds one value between reading and printing. Its path is the name of the type. */
@@ -84,7 +86,7 @@ function scratchColumn(_: LeafType, path: ColumnPath): LeafColumn {
 }
 
 export abstract class DocumentPrinter {
-  /** The dotted paths of the fields in the last value that their types cannot hold exactly. They are printed as null. */
+  /** The dotted paths of the fields in the last value that their types cannot hold exactly. They are null unless `isUnresolved`. */
   readonly lost: string[] = []
   /** Whether the last value has failed because its document exceeds `bytesMax`. */
   isTooLarge = false
@@ -187,13 +189,15 @@ export abstract class DocumentPrinter {
     }
   }
 
-  /** Prints so many bytes of the input as a text. They are lost unless they are valid UTF-8. */
+  /** Prints so many bytes of the input as a text. Unless they are valid UTF-8, they are printed like a branch `bytes`. */
   protected checkedText(length: number): void {
     const { input, out } = this
     const start = input.take(length)
     if (isText(input.bytes, start, input.at)) return printText(out, input.bytes, start, input.at)
-    this.lost.push('')
-    out.text(nullText)
+    this.lost.push(notTextName)
+    out.ascii('{"bytes":')
+    printBase64(out, input.bytes, start, input.at)
+    out.byte(braceClose)
   }
 
   /** Calls `print` for the value of a member. */

@@ -8,7 +8,7 @@ import type { RecordCursor } from '../../../../../protocol/records/record.ts'
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
 import { readingOf, withDeclaredTypes } from '../../../../../storage/values/auto/readings.ts'
 import { AvroPrinter } from '../../../../../storage/values/documents/avro-printer.ts'
-import { isUnresolved } from '../../../../../storage/values/documents/document-printer.ts'
+import { isUnresolved, notTextName } from '../../../../../storage/values/documents/document-printer.ts'
 import type { DocumentPrinter, Selection } from '../../../../../storage/values/documents/document-printer.ts'
 import { ProtobufPrinter } from '../../../../../storage/values/documents/protobuf-printer.ts'
 import { braceOpen, skipPrelude } from '../../../../../storage/values/json/json-syntax.ts'
@@ -174,11 +174,11 @@ function selectionOf(whole: readonly FieldPath[], lists: readonly FieldPath[], d
   }
 }
 
-/** Whether reading a field needs the lost one. A value of a type that the query's schema lacks can be copied, or be a part of a text. */
+/** Whether reading a field needs the lost one. An unresolved value can be part of a text, and be copied unless it is an invalid text. */
 function needs(field: Copy | FieldText, lost: string): boolean {
   const [path, place] = [field.path.join('.'), isUnresolved(lost) ? lost.slice(0, lost.lastIndexOf('.')) : lost]
   const other = place.replaceAll('.*', '')
   if (lost === '*' || path.startsWith(`${other}.`)) return true
-  if (!isUnresolved(lost)) return `${other}.`.startsWith(`${path}.`)
+  if (!isUnresolved(lost) || (lost.endsWith(notTextName) && !('form' in field))) return `${other}.`.startsWith(`${path}.`)
   return 'form' in field && other === path && !place.endsWith('.*')
 }
