@@ -17,6 +17,8 @@ export interface MissedField {
   readonly field: string
   readonly reason: MissReason
   readonly values: number
+  /** Set if the values are unresolved for a query inside a list or map, which still has all its items and keys. */
+  readonly isItem?: true
 }
 
 export interface MissCounter extends MissedField {
@@ -37,14 +39,14 @@ export class MissedFields {
     this.#isWatched = isWatched
   }
 
-  counter(field: string, reason: MissReason): MissCounter {
+  counter(field: string, reason: MissReason, isItem = false): MissCounter {
     const isWatched = this.#isWatched?.(field) === true
     const shown = isWatched ? field : field.slice(0, fieldLengthMax)
-    const key = `${reason} ${shown}`
+    const key = `${isItem ? 'item' : reason} ${shown}`
     const known = this.#counters.get(key)
     if (known !== undefined) return known
     if (this.#counters.size >= namedMax && field !== '*' && !isWatched) return this.counter('*', reason)
-    const counter = { field: shown, reason, values: 0 }
+    const counter: MissCounter = { field: shown, reason, values: 0, ...(isItem && { isItem }) }
     this.#counters.set(key, counter)
     return counter
   }

@@ -123,6 +123,27 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await rows('upper(d.u)'), ['0 type d.u'])
   })
 
+  await t.test('counts and keys need no item, but every other use of a list or map does', async () => {
+    const [cards, both] = [card, [card, cash]].map(values => orders({ type: 'map', values }))
+    const ofMap = (item: string) => run(`SELECT ${item} AS r FROM t`, cards(0, 0), both(1, 2, 'a', 0, 'visa', 'b', 1, 7, 0))
+    assert.deepEqual(await ofMap('map_keys(payment)'), ['{"r":["a","b"]}'])
+    assert.deepEqual(await ofMap('cardinality(payment)'), ['{"r":2}'])
+    for (const item of ["payment['b'].brand", 'map_values(payment)', '[payment[k] FOR k IN map_keys(payment)]', 'if(id > 0, payment, NULL)'])
+      assert.deepEqual(await ofMap(item), ['0 type payment'], item)
+    const [texts, bytes] = ['string', 'bytes'].map(type => proto(`message M { repeated ${type} d = 1; }`))
+    const ofList = (sql: string) => run(sql, texts('0a0161'), bytes('0a0161 0a02ff01'))
+    assert.deepEqual(await ofList('SELECT len(d) AS n FROM t WHERE d IS NOT NULL'), ['{"n":2}'])
+    for (const sql of [
+      'SELECT len(d) AS n, d[2] AS e FROM t',
+      "SELECT len(d) AS n FROM t WHERE 'x' = ANY(d)",
+      "SELECT len(d) AS n FROM t WHERE d = ['a', 'b']",
+      'SELECT upper(e) AS e FROM t, unnest(d) u(e)',
+    ])
+      assert.deepEqual(await ofList(sql), ['0 type d'], sql)
+    const [list, listOrText] = [[], ['string']].map(more => orders(['null', { type: 'array', items: 'int' }, ...more]))
+    assert.deepEqual(await run('SELECT len(payment) AS n FROM t', list(0, 0), listOrText(1, 2, 'a')), ['0 type payment'])
+  })
+
   await t.test('a long beside a double is not rounded', async () => {
     const large = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('8280808080808020')])
     const [first, second] = [[], ['long']].map(more => orders(['null', 'double', ...more]))

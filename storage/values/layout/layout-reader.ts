@@ -4,6 +4,7 @@
  */
 import type { FieldNode } from '../field-node.ts'
 import type { ItemBudget } from '../item-budget.ts'
+import type { MissReason } from '../missed-fields.ts'
 import { PrintedBytes } from '../printed-bytes.ts'
 import { isRepeatedStep, listStep, mapStep } from '../repeats.ts'
 import type { ValueSchema } from '../schema-growth.ts'
@@ -101,7 +102,7 @@ export class LayoutReader {
     site.input.open(bytes, start, end, budget.isUsedUp)
     try {
       this.#isKnown = codec.read(row)
-      if (site.lost.size > 0) for (const [path, reason] of site.lost) this.#schema.missed.counter(fieldOf(path), reason).values++
+      if (site.lost.size > 0) for (const [path, reason] of site.lost) this.#countMiss(path, reason)
       return null
     } catch (error) {
       site.clearRow(row)
@@ -137,6 +138,10 @@ export class LayoutReader {
     this.#template ||= this.#templateId(compiled.text)
     this.#columns.setTemplate(row, this.#template)
     return this.#template === 0 ? 'columns' : null
+  }
+
+  #countMiss(path: ColumnPath, reason: MissReason): void {
+    this.#schema.missed.counter(fieldOf(path), reason, reason === 'type' && path.some(isRepeatedStep)).values++
   }
 
   #compile(parent: FieldNode): Compiled {

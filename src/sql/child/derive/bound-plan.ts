@@ -88,6 +88,12 @@ export function isOperation(applied: Application): boolean {
   return !(CARRIERS.test(name) || isExtraction(applied) || (LIST_CARRIERS.test(name) && typeOf(operands[0]!).id === 'LIST'))
 }
 
+/** Whether it may read an item of a list, or a value of a map. Counts, keys and tests for NULL do not. */
+export function readsItems(applied: Application, id: 'LIST' | 'MAP'): boolean {
+  if (/^(len|(array_)?length|cardinality|map_(keys|contains)|OPERATOR_IS(_NOT)?_NULL)$/.test(applied.name)) return false
+  return !isExtraction(applied) && nodesOf(applied.operands.map(typeOf)).some(type => (type as Partial<BoundType>).id === id)
+}
+
 /** Whether it takes the member of a struct by its name. */
 export function isExtraction({ name, operands: [struct, member] }: Application): boolean {
   return /^(struct|array)_extract$/.test(name) && typeOf(struct!).id === 'STRUCT' && typeof member?.value?.value === 'string'

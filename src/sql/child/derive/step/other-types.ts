@@ -7,7 +7,7 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import type { LeafType } from '../../../../../storage/values/leaf-column.ts'
 import { withTypes } from '../../../../../storage/values/value-fields.ts'
 import type { Column } from '../../../fields/columns.ts'
-import { applicationsOf, haveSameOperations } from '../bound-plan.ts'
+import { applicationsOf, haveSameOperations, readsItems } from '../bound-plan.ts'
 import { relationWith } from '../readings.ts'
 import { leafPathOf, leafTypeOf } from '../relations.ts'
 import type { Query } from './wider-numbers.ts'
@@ -18,7 +18,7 @@ export interface Change {
   readonly isWider: boolean
 }
 
-/** A column that lacks a value, and the column that has it instead. `isRounded` says that no wider number can hold it. */
+/** A column that lacks a value, and the one that has it, or itself for an unresolved item. `isRounded`: no wider number can hold it. */
 export type Misfit = readonly [column: Column, other: Column | null, isRounded?: boolean]
 
 const WIDEST = 'decimal(38,18)'
@@ -29,6 +29,18 @@ const CHANGES_MAX = 4
 const KNOWN_MAX = 1000
 /** Whether a statement has the same operations with other types, by the statement and these types. */
 const known = new Map<string, boolean>()
+
+/** Returns the misfits without those in the items of lists and maps that the query does not read. */
+export async function neededOf(connection: DuckDBConnection, { shape, over }: Query, misfits: readonly Misfit[]): Promise<Misfit[]> {
+  const statement = misfits.some(([column, other]) => other === column) ? over(relationWith(shape, null)) : ''
+  const applications = statement === '' ? null : await applicationsOf(connection, statement)
+  const isRead = ({ steps }: Column): boolean => {
+    const id = steps.find(step => typeof step === 'object')?.into === 'map' ? 'MAP' : 'LIST'
+    // UNNEST in a FROM is no application.
+    return applications === null || (id === 'LIST' && /unnest|unlist/i.test(statement)) || applications.some(one => readsItems(one, id))
+  }
+  return misfits.flatMap((misfit): Misfit[] => (misfit[0] !== misfit[1] ? [misfit] : isRead(misfit[0]) ? [[misfit[0], null]] : []))
+}
 
 /** Returns the changes `before` and one more for each misfit, or the first column for which there is none. */
 export async function changesFor(

@@ -8,7 +8,6 @@ import { RecordCursor } from '../../../../../protocol/records/record.ts'
 import { RowColumns } from '../../../../../storage/parquet/row-columns.ts'
 import { TopicFileWriter } from '../../../../../storage/parquet/topic-file-writer.ts'
 import { ColumnKernel } from '../../../../../storage/values/kernel/column-kernel.ts'
-import type { MissedField } from '../../../../../storage/values/missed-fields.ts'
 import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import { ValueEncoder } from '../../../../../storage/values/value-encoder.ts'
 import { joinedFields, pathName, schemaOwner } from '../../../../../storage/values/value-fields.ts'
@@ -36,7 +35,7 @@ export interface TypedRecords {
   /** The columns of the file. */
   readonly stored: readonly ValueField[]
   readonly unread: ReadonlyMap<number, AsBytesReason>
-  /** The named columns that lack a value of the record, each with the column that has the value instead, if there is one. */
+  /** The named columns that lack a value of the record, each with the other column of its `Misfit`. */
   readonly misfits: ReadonlyMap<number, ReadonlyMap<Column, Column | null>>
 }
 
@@ -108,16 +107,20 @@ function write(file: string, writer: TopicFileWriter): void {
 export async function typeRecords(connection: DuckDBConnection, typing: Typing): Promise<TypedRecords> {
   const { shape, options, file } = typing
   const named = columnsOf(shape.fields)
-  const [columnsMax, columnOf] = [options.columnsMax + 2 * named.length, finderOf(named)]
-  const own = { columnsMax, table: shape.fields, added: [], isWatched: (field: string) => columnOf(field) !== undefined }
-  const encoder = named.length === 0 ? null : new ValueEncoder({ ...options, ...own }, memory.takeSpare(), new ColumnKernel())
+  const byName = new Map(named.flatMap(column => [column.names, column.fields].map(path => [path.join('.'), column] as const)))
+  const columnOf = (field: string): Column | undefined => byName.get(field) ?? byName.get(field.replaceAll('.*', ''))
+  const columnsMax = options.columnsMax + 2 * named.length
+  const ofQuery = { columnsMax, table: shape.fields, added: [], isWatched: (field: string) => columnOf(field) !== undefined }
+  const encoder = named.length === 0 ? null : new ValueEncoder({ ...options, ...ofQuery }, memory.takeSpare(), new ColumnKernel())
   const misfits = new Map<number, Map<Column, Column | null>>()
   const misfit = (row: number, column: Column, other: Column | null): unknown =>
     misfits.set(row, (misfits.get(row) ?? new Map<Column, Column | null>()).set(column, other))
   const onMiss = (row: number): void => {
-    for (const miss of encoder!.takeMisses()) {
-      const column = isUnread(encoder!.lastReason) ? undefined : columnOf(miss.field)
-      if (column !== undefined && isMisfit(column, miss, shape)) misfit(row, column, null)
+    for (const { field, reason, isItem = false } of encoder!.takeMisses()) {
+      const column = columnOf(field)
+      if (column === undefined || reason === 'map' || isUnread(encoder!.lastReason)) continue
+      const lacksNanos = isTime(column) && (reason === 'number' || reason === 'limit')
+      if (!lacksNanos || shape.exact?.includes(column.names[0]!) === true) misfit(row, column, isItem ? column : null)
     }
   }
   const writer = new TopicFileWriter(memory, { compression: 'none', packed: true }, encoder?.columns)
@@ -181,18 +184,6 @@ function addOwnColumns(record: RecordCursor, own: Record<'key' | 'value' | 'head
     }
   }
   memory.end()
-}
-
-/** Returns a function that returns the named column of a field, as the encoder names it in a miss. */
-function finderOf(named: readonly Column[]): (field: string) => Column | undefined {
-  const byName = new Map(named.flatMap(column => [column.names, column.fields].map(path => [path.join('.'), column] as const)))
-  return field => byName.get(field) ?? byName.get(field.replaceAll('.*', ''))
-}
-
-/** Whether a miss is a misfit of its column. Nanoseconds count only in the `exact` columns. */
-function isMisfit(column: Column, { reason }: MissedField, { exact = [] }: SourceShape): boolean {
-  const lacksNanos = isTime(column) && (reason === 'number' || reason === 'limit')
-  return reason !== 'map' && (!lacksNanos || exact.includes(column.names[0]!))
 }
 
 /** A list or map with items of another type counts even if it is empty, because the named column is then NULL. */

@@ -15,7 +15,7 @@ import type { DocumentFailure, Documents } from './documents.ts'
 import { FieldTexts } from './field-texts.ts'
 import { rowFilterOf } from '../filters.ts'
 import type { RowFilter } from '../filters.ts'
-import { changesFor, withChanges } from './other-types.ts'
+import { changesFor, neededOf, withChanges } from './other-types.ts'
 import type { Change, Misfit } from './other-types.ts'
 import { groupsOf, relationWith } from '../readings.ts'
 import type { Readings } from '../readings.ts'
@@ -169,10 +169,11 @@ export class Variants {
     }
     const kindOf = (at: number): string => JSON.stringify(Array.from(misfits.get(at)!, pair => pair.map(column => column?.names)))
     for (const alike of Map.groupBy(ascending(misfits.keys()), kindOf).values())
-      await this.#retry(typed, alike, [...misfits.get(alike[0]!)!])
+      await this.#retry(typed, alike, await neededOf(this.#connection, this.#query, [...misfits.get(alike[0]!)!]))
   }
 
   async #retry(typed: Typed, some: readonly number[], misfits: readonly Misfit[]): Promise<void> {
+    if (misfits.length === 0) return
     const [changes, columns] = [await changesFor(this.#connection, this.#query, typed.changes, misfits), misfits.map(([column]) => column)]
     if (Array.isArray(changes)) this.#pass(typed, some, { changes })
     else await this.#fail(typed, some, changes.names, columns)
