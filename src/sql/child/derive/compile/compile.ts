@@ -90,14 +90,17 @@ async function compileOver(connection: DuckDBConnection, sql: string, given: rea
     const rewriter = new Rewriter(structuredClone(tree), declarations.sources, functions, 'types', only)
     return await bind(connection, tree, rewriter, given).then(bound => bindingOf(connection, bound), undefinedIfInvalid)
   }
+  const asJson = async (): Promise<Binding | undefined> =>
+    form === undefined ? ((await bindingAs('json', query)) ?? (await bindingAs('json', acceptingJson(query)))) : undefined
   for (let mended = 0; ; mended++) {
     const bytes = await bindingAs('bytes', query)
-    const json = form === undefined ? ((await bindingAs('json', query)) ?? (await bindingAs('json', acceptingJson(query)))) : undefined
+    // Most rounds end at a name that does not bind, and need no binding with JSON.
+    let json = bytes && (await asJson())
     const needsNoJson = bytes !== undefined && json !== undefined && !exposesBytes(bytes, { ...json, applications: [] })
     const only = needsNoJson && !new PartUses(query, declarations.sources).asksForJson ? 'bytes' : form
     const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access, only)
     const compileBy = async (rewriter: Rewriter): Promise<Result> =>
-      compileTree(connection, await bind(connection, query, rewriter, given), declarations, { bytes, json })
+      compileTree(connection, await bind(connection, query, rewriter, given), declarations, { bytes, json: (json ??= await asJson()) })
     const rewriter = rewriterOf('types')
     try {
       // Typed fields alone cannot provide a part in both forms.
