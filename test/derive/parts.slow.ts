@@ -123,6 +123,7 @@ test('uses of recursive parts', async t => {
       'nullif(raw, child) IS NULL': false,
       'EXISTS (SELECT child INTERSECT SELECT raw)': false,
       "hex(child || raw) = '08020802'": false,
+      '(raw || child)::VARCHAR = (raw || raw)::VARCHAR': false,
       'coalesce(child, raw)::VARCHAR = raw::VARCHAR': false,
       'nullif(child, raw)::VARCHAR IS NULL': false,
       "(coalesce(child, raw) ->> 'id') = '2'": false,

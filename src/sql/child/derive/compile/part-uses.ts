@@ -229,7 +229,7 @@ export class PartUses {
     const binary = held.filter(one => isPart(one) || one.part === bytes.part)
     const joinsText = kind === '||' && binary.length < 2 && binary.every(one => !isPart(one) || whole.includes(one))
     if (kind === 'map_entries') return within('*', within('value', this.#below(held)))
-    if (MAKES_LIST.test(kind) && !joinsText) return within('*', this.#below(held))
+    if (MAKES_LIST.test(kind) && !joinsText) return kind === '||' && whole.length > 0 ? held : within('*', this.#below(held))
     for (const one of held) this.#take([one], castTypeOf(node) === 'VARCHAR' && whole.includes(one) && meets(bytes, one) ? 'bytes' : 'json')
     if (/^(encode|unhex|from_(hex|base64))$/.test(kind)) return [bytes]
     if (/json|lambda|->>/i.test(kind + castTypeOf(node)) || literalOf(node)?.text?.startsWith('{') === true) return [jsonText]
