@@ -128,7 +128,12 @@ test('changes of the schema of a source', async t => {
     const ofMap = (item: string) => run(`SELECT ${item} AS r FROM t`, cards(0, 0), both(1, 2, 'a', 0, 'visa', 'b', 1, 7, 0))
     assert.deepEqual(await ofMap('map_keys(payment)'), ['{"r":["a","b"]}'])
     assert.deepEqual(await ofMap('cardinality(payment)'), ['{"r":2}'])
-    for (const item of ["payment['b'].brand", 'map_values(payment)', '[payment[k] FOR k IN map_keys(payment)]', 'if(id > 0, payment, NULL)'])
+    for (const item of [
+      "payment['b'].brand",
+      'map_values(payment)',
+      '[payment[k] FOR k IN map_keys(payment)]',
+      'if(id > 0, payment, NULL)',
+    ])
       assert.deepEqual(await ofMap(item), ['0 type payment'], item)
     const [texts, bytes] = ['string', 'bytes'].map(type => proto(`message M { repeated ${type} d = 1; }`))
     const ofList = (sql: string) => run(sql, texts('0a0161'), bytes('0a0161 0a02ff01'))
