@@ -33,7 +33,8 @@ const known = new Map<string, boolean>()
 /** Returns the misfits without those in the items of lists and maps that the query does not read. */
 export async function neededOf(connection: DuckDBConnection, { shape, over }: Query, misfits: readonly Misfit[]): Promise<Misfit[]> {
   const statement = misfits.some(([column, other]) => other === column) ? over(relationWith(shape, null)) : ''
-  const applications = statement === '' ? null : await applicationsOf(connection, statement)
+  // The final ORDER BY takes a list that is no field.
+  const applications = statement === '' ? null : await applicationsOf(connection, statement.replace(/ ORDER BY \w+, \w+$/, ''))
   const isRead = ({ steps }: Column): boolean => {
     const id = steps.find(step => typeof step === 'object')?.into === 'map' ? 'MAP' : 'LIST'
     // UNNEST in a FROM is no application.
