@@ -216,6 +216,16 @@ export class ValueSchema {
     return node !== undefined && node.leaf >= 0 ? (node.type as LeafType) : undefined
   }
 
+  /** Returns the path with the main column of each field in place of a new column beside it. */
+  mainPathOf(path: ColumnPath): ColumnPath {
+    let node: FieldNode | undefined = this.root
+    return path.map(name => {
+      node = node?.children.get(name.toLowerCase())
+      const field = node?.isNew === true ? node.owner?.replace(/:\w+$/, '') : undefined
+      return (field === undefined ? undefined : node?.parent?.byField.get(field)?.name) ?? name
+    })
+  }
+
   /** Returns the struct that says which schema a row has. */
   schemaStruct(): FieldNode | 'name' | 'limit' {
     return this.#stated(this.root, schemaOwner, schemaColumn, 'struct')

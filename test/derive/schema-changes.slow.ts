@@ -149,6 +149,14 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await run('SELECT len(payment) AS n FROM t', list(0, 0), listOrText(1, 2, 'a')), ['0 type payment'])
   })
 
+  await t.test('a value of a new type is not NULL in a query that would take a field of any type', async () => {
+    const [first, second] = [[], ['string']].map(more => orders(['null', 'int', ...more]))
+    for (const [item, expected] of Object.entries({ 'payment IS NULL': '{"r":false}', 'payment::VARCHAR': '{"r":"5"}' })) {
+      const rows = await run(`SELECT ${item} AS r FROM t`, first(0, 0), second(1, 1, 5), second(2, 2, 'a'))
+      assert.deepEqual(rows, [expected, '1 type payment'], item)
+    }
+  })
+
   await t.test('a long beside a double is not rounded', async () => {
     const large = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('8280808080808020')])
     const [first, second] = [[], ['long']].map(more => orders(['null', 'double', ...more]))

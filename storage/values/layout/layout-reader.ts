@@ -140,8 +140,11 @@ export class LayoutReader {
     return this.#template === 0 ? 'columns' : null
   }
 
+  /** A value that is unresolved for a query counts for the query's column, also if the other values of its field go beside that. */
   #countMiss(path: ColumnPath, reason: MissReason): void {
-    this.#schema.missed.counter(fieldOf(path), reason, reason === 'type' && path.some(isRepeatedStep)).values++
+    const main = reason === 'type' ? this.#schema.mainPathOf(path) : path
+    const isItem = reason === 'type' && path.some(isRepeatedStep) && main.every((name, at) => name === path[at])
+    this.#schema.missed.counter(fieldOf(main), reason, isItem).values++
   }
 
   #compile(parent: FieldNode): Compiled {
