@@ -8,7 +8,7 @@ import type { LeafColumn } from '../../../../../storage/values/leaf-column.ts'
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { firstEntry } from '../../../../../storage/values/repeats.ts'
 import type { Column } from '../../../fields/columns.ts'
-import type { Typing } from './typed-records.ts'
+import type { Typing } from './documents.ts'
 
 /** Calls `fail` for each row of the file that has no JSON for a value of the leaf, with null if only a number or time in it is to blame. */
 export function decodeLeaf(

@@ -29,6 +29,21 @@ import type { SourceOptions, TypedDocument } from './typed-documents.ts'
 /** Why a record has no document, or the fields that cannot be taken from it. */
 export type DocumentFailure = AsBytesReason | 'size' | readonly (Copy | FieldText)[]
 
+/** The records of a step that are typed into one file (`typed-records.ts`), with their documents. */
+export interface Typing {
+  readonly records: StepRecords
+  /**
+   * The records that go into the file, as ascending row numbers in `records`, which has those that the derived topic processes in one step.
+   */
+  readonly rows: readonly number[]
+  readonly documents: Documents
+  readonly shape: SourceShape
+  readonly options: SourceOptions
+  readonly file: string
+  /** A message of at most so many bytes is typed whole. Its misfits may then be the fault of other fields. */
+  readonly wholeBytesMax?: number
+}
+
 /** Printed documents are kept for a second reader until they have so many bytes together. */
 const KEPT_BYTES_MAX = 12 * 1024 * 1024
 

@@ -15,19 +15,16 @@ import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import { isUnread } from '../../../../../storage/values/as-bytes-reasons.ts'
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
 import { rowName } from '../../../derive/plan.ts'
-import type { SourceShape } from '../../../derive/plan.ts'
 import { messageColumns, valuesIn } from '../../../fields/columns.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { literal } from '../../../sql-text.ts'
 import { FieldPicker } from '../json/field-picker.ts'
 import { decodeLeaf } from './decoded-leaves.ts'
-import type { Documents } from './documents.ts'
-import type { SourceOptions } from './typed-documents.ts'
+import type { Typing } from './documents.ts'
 import { locate } from './locate.ts'
 import { isTime } from '../nanoseconds.ts'
 import { columnsOf, leafPathOf, leafTypeOf, relationOf, tableFields } from '../relations.ts'
 import { unspelledIn } from '../typed-fields.ts'
-import type { StepRecords } from './step-records.ts'
 
 /** The result of typing. Its maps are keyed by the row number in the file. */
 export interface TypedRecords {
@@ -37,20 +34,6 @@ export interface TypedRecords {
   readonly unread: ReadonlyMap<number, AsBytesReason>
   /** The named columns that lack a value of the record, each with the other column of its `Misfit`. */
   readonly misfits: ReadonlyMap<number, ReadonlyMap<Column, Column | null>>
-}
-
-export interface Typing {
-  readonly records: StepRecords
-  /**
-   * The records that go into the file, as ascending row numbers in `records`, which has those that the derived topic processes in one step.
-   */
-  readonly rows: readonly number[]
-  readonly documents: Documents
-  readonly shape: SourceShape
-  readonly options: SourceOptions
-  readonly file: string
-  /** A message of at most so many bytes is typed whole. Its misfits may then be the fault of other fields. */
-  readonly wholeBytesMax?: number
 }
 
 const memory = new RowColumns()
