@@ -1,6 +1,7 @@
 /** Every job that rewrites files, against every kind of table. */
 import assert from 'node:assert/strict'
 import { describe, mock, test } from 'node:test'
+import { noticesOf } from '../../../storage/maintenance/notices.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { readCommit } from '../../../storage/delta/load.ts'
 import { addOf } from '../../../storage/delta/lost-log.ts'
@@ -270,17 +271,21 @@ test('a file that cannot be cut is reported once and not read again, and the oth
     assert.match(topic.led.table.incidents[0].text, /^rows below the log start cannot be taken out of a file/)
   }))
 
-test('compaction reports a shared file of Bayou that is damaged', () =>
+test('compaction reports a shared file of Bayou that is damaged, until it is restored', () =>
   World.run(async world => {
     const topic = await world.topic('orders', 2)
     await topic.flush('a', 'a', 'b')
     await world.env.clock.sleep(700_000)
     const [{ key, objectBytes }] = topic.files
+    const [intact, rows] = [Uint8Array.from(await world.objects.get(`topics/orders/${key}`)), topic.rows()]
     await world.objects.put(`topics/orders/${key}`, [Buffer.alloc(objectBytes)])
     await topic.configure(compacted)
     await world.env.clock.sleep(5000)
-    assert.ok(world.broker.warnings.length > 1)
-    assert.deepEqual(new Set(world.broker.warnings), new Set(['compaction by key']))
+    assert.deepEqual(world.broker.warnings, ['compaction by key'])
+    await world.env.clock.sleep(3_600_000)
+    assert.ok(noticesOf(topic.led.table).some(({ text }) => text.startsWith(`the data file topics/orders/${key} is damaged`)))
+    await world.objects.put(`topics/orders/${key}`, [intact])
+    await world.until(() => topic.rows() < rows && noticesOf(topic.led.table).length === 0)
   }))
 
 test('a deletion that loses against an OPTIMIZE goes on with its file', () =>
