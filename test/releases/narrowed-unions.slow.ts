@@ -2,16 +2,14 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { apiAt } from '../admin/support.ts'
-import { caughtUp, consumed, send } from '../derive/support.ts'
+import { caughtUp, send } from '../derive/support.ts'
 import { framed } from '../schemas/columns/support.ts'
 import { record } from '../storage/values/layouts/support.ts'
-import { freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
+import { patiently } from '../support/broker.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
-import { onlyFor, programOf, releases } from './releases.ts'
+import { eventsOn, release } from './events.ts'
+import { onlyFor } from './releases.ts'
 
-const release = releases.find(({ commit }) => commit === '139af8cf')!
-const args = ['--lane-retention-bytes=0', '--offsets-topic-num-partitions=2', '--sql-timeout-ms=150000']
 const [a, b] = [record('A', { x: 'int' }), record('B', { y: 'int' })]
 const [card, cash, paid] = [record('Card', { till: 'int' }), record('Cash', { coins: 'int' }), record('Paid', { amount: 'int' })]
 const mapOf = (values: unknown) => ({ type: 'map', values })
@@ -34,18 +32,10 @@ const running = { ...ofBranches, path, star: 'SELECT * EXCLUDE (payment, event) 
 const plain = 'SELECT d.x, n FROM events WHERE d.x = 1'
 
 test('a union that has lost a branch', onlyFor(release.commit), async t => {
-  const options = { store: await freshStore(), args }
-  let broker = await startTestBroker({ ...options, program: programOf(release) })
-  t.after(async () => {
-    await broker.kill()
-    await removeStore(options.store)
-  })
-  const api = () => apiAt(broker.http)
-  const registry = async (method: string, route: string, body: object) =>
-    (await fetch(broker.http + route, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })).json()
+  const { store, api, restartWith, register, derive, valuesOf } = await eventsOn(t, 'release', 'NONE')
   /** Sends a record with d.x = 1, m.k.x = 2, n = 3, payment.till = 4 and event.amount = 5. */
   const produce = async (fields: object) => {
-    const { id } = await registry('POST', '/subjects/events-value/versions', { schema: JSON.stringify(record('Event', fields)) })
+    const id = await register(fields)
     await send(api(), 'events', [framed(id, [2, 2], [2, 2, 107, 2, 4, 0], fields === narrow ? [6] : [0, 6], [2, 8], [0, 10])])
   }
   const select = (items: string) =>
@@ -53,11 +43,7 @@ test('a union that has lost a branch', onlyFor(release.commit), async t => {
       const { rows, warnings } = await api().call('POST /sql', { sql: `SELECT ${items} FROM events ORDER BY "offset"` })
       return warnings.some(warning => warning.includes('backfill')) ? null : { values: rows.flat(), warning: warnings.join() }
     })
-  const derive = async (name: string, sql: string) => (await api().call('POST /derived-topics', { name, sql })).warnings.join()
-  const valuesOf = async (name: string) => (await caughtUp(api(), name)) && consumed(broker, name)
 
-  await api().call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
-  await registry('PUT', '/config/events-value', { compatibility: 'NONE' })
   await produce(wide)
   await produce(narrow)
   await select('*')
@@ -69,8 +55,7 @@ test('a union that has lost a branch', onlyFor(release.commit), async t => {
     rows.set(name, values[0])
   }
 
-  await broker.stop()
-  broker = await startTestBroker(options)
+  await restartWith('current')
   await produce(wide)
 
   await t.test('the table keeps the values of the branches, and SQL says where the other rows are', async () => {
@@ -99,7 +84,7 @@ test('a union that has lost a branch', onlyFor(release.commit), async t => {
 
   await t.test('SQL still warns after another program has rewritten the files', { skip: noDeltaReaders }, async () => {
     const program = "import deltalake, sys; deltalake.DeltaTable(sys.argv[1]).optimize.z_order(['offset'])"
-    execFileSync(process.env['BAYOU_PYTHON']!, ['-c', program, `${options.store}/topics/events`])
+    execFileSync(process.env['BAYOU_PYTHON']!, ['-c', program, `${store}/topics/events`])
     assert.match((await select('d.x')).warning, /"d"."x": 2 rows in "d"."A"."x"/)
   })
 
@@ -123,8 +108,7 @@ test('a union that has lost a branch', onlyFor(release.commit), async t => {
   const before = [await valuesOf('new_plain'), await valuesOf('new_named')]
   for (const name of Object.keys(running)) await caughtUp(api(), name)
 
-  await broker.stop()
-  broker = await startTestBroker({ ...options, program: programOf(release) })
+  await restartWith('release')
   await produce(restored)
   await t.test('a union that gains a type is merged beside one that is restored', async () =>
     assert.deepEqual((await valuesOf('card')).slice(2), ['{"till":4}', '{"till":null}']),
@@ -144,14 +128,7 @@ test('a union that has lost a branch', onlyFor(release.commit), async t => {
 })
 
 test('a new query is warned of paths into the elements of a list whose union has lost a branch', onlyFor(release.commit), async t => {
-  const options = { store: await freshStore(), args }
-  const broker = await startTestBroker(options)
-  t.after(() => broker.kill().then(() => removeStore(options.store)))
-  const api = apiAt(broker.http)
-  const registry = async (method: string, route: string, body: object) =>
-    (await fetch(broker.http + route, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })).json()
-  await api.call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
-  await registry('PUT', '/config/events-value', { compatibility: 'NONE' })
+  const { api, register, derive } = await eventsOn(t, 'current', 'NONE')
   for (const [items, list] of [
     [
       [a, b],
@@ -159,12 +136,10 @@ test('a new query is warned of paths into the elements of a list whose union has
     ],
     [a, [2, 2, 0]],
   ]) {
-    const schema = JSON.stringify(record('Event', { d: { type: 'array', items } }))
-    const { id } = await registry('POST', '/subjects/events-value/versions', { schema })
-    await send(api, 'events', [framed(id, list)])
+    const id = await register({ d: { type: 'array', items } })
+    await send(api(), 'events', [framed(id, list)])
   }
-  await api.call('POST /sql', { sql: 'SELECT count(*) FROM events' })
-  const derive = async (name: string, sql: string) => (await api.call('POST /derived-topics', { name, sql })).warnings.join()
+  await api().call('POST /sql', { sql: 'SELECT count(*) FROM events' })
   assert.match(await derive('paths', "SELECT e ->> '$.A.x' AS x FROM events, unnest(d) t(e)"), /JSON paths/)
   assert.doesNotMatch(await derive('lengths', 'SELECT len(d) AS n FROM events'), /union/)
 })

@@ -1,41 +1,30 @@
 /** Release 0.9.0 has put old rows into other columns after some compatible changes. A backfill corrects them, and a rollback still works. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { apiAt } from '../admin/support.ts'
-import { caughtUp, consumed, send } from '../derive/support.ts'
+import { send } from '../derive/support.ts'
 import { TopicClient } from '../readers/support.ts'
 import { framed } from '../schemas/columns/support.ts'
 import { record } from '../storage/values/layouts/support.ts'
-import { freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
-import { onlyFor, programOf, releases } from './releases.ts'
+import { patiently } from '../support/broker.ts'
+import { eventsOn, release } from './events.ts'
+import { onlyFor } from './releases.ts'
 
-const release = releases.find(({ commit }) => commit === '139af8cf')!
-const args = ['--lane-retention-bytes=0', '--sql-timeout-ms=150000']
 const [paid, card] = [record('Paid', { amount: 'int' }), record('Card', { till: 'int' })]
 const versions = [
-  record('Event', { event: [paid], payment: ['null', card], placed: record('Placed', {}) }),
-  record('Event', {
+  { event: [paid], payment: ['null', card], placed: record('Placed', {}) },
+  {
     event: [paid, record('Refunded', { code: 'int' })],
     payment: ['null', card, record('Cash', { coins: 'int' })],
     placed: { type: 'record', name: 'Placed', fields: [{ name: 'shop', type: 'int', default: 7 }] },
-  }),
+  },
 ]
 
 test('misplaced rows of 0.9.0 get their columns, and its derived topics go on', onlyFor(release.commit), async t => {
-  const options = { store: await freshStore(), args }
-  let broker = await startTestBroker({ ...options, program: programOf(release) })
-  t.after(async () => {
-    await broker.kill()
-    await removeStore(options.store)
-  })
-  const api = () => apiAt(broker.http)
+  const { api, broker, restartWith, register, derive, valuesOf } = await eventsOn(t, 'release')
   const sent: Buffer[] = []
   /** Sends an event that is paid by card. */
   const produce = async (version: number) => {
-    const body = JSON.stringify({ schema: JSON.stringify(versions[version]) })
-    const request = { method: 'POST', body, headers: { 'content-type': 'application/json' } }
-    const { id } = await (await fetch(`${broker.http}/subjects/events-value/versions`, request)).json()
-    sent.push(framed(id, [0, 20, 2, 2], version === 0 ? [] : [2]))
+    sent.push(framed(await register(versions[version]), [0, 20, 2, 2], version === 0 ? [] : [2]))
     await send(api(), 'events', sent.slice(-1))
   }
   const sums = () =>
@@ -44,27 +33,24 @@ test('misplaced rows of 0.9.0 get their columns, and its derived topics go on', 
       const { rows, warnings } = await api().call('POST /sql', { sql })
       return warnings.some(warning => warning.includes('backfill')) ? null : { sums: rows[0], warnings }
     })
-  const cards = async () => (await caughtUp(api(), 'cards')) && (await consumed(broker, 'cards')).length
+  const cards = async () => (await valuesOf('cards')).length
 
-  await api().call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
   await produce(0)
-  await api().call('POST /derived-topics', { name: 'cards', sql: 'SELECT payment.till FROM events WHERE payment.till = 1' })
+  await derive('cards', 'SELECT payment.till FROM events WHERE payment.till = 1')
   await produce(1)
   assert.deepEqual([(await sums()).sums, await cards()], [[10, 1], 1])
 
-  await broker.stop()
-  broker = await startTestBroker(options)
+  await restartWith('current')
   assert.deepEqual(await sums(), { sums: [20, 8], warnings: [] })
   await produce(1)
   await produce(0)
   assert.deepEqual([await sums(), await cards()], [{ sums: [40, 16], warnings: [] }, 3])
 
-  await broker.stop()
-  broker = await startTestBroker({ ...options, program: programOf(release) })
+  await restartWith('release')
   await produce(0)
   await sums()
   assert.equal(await cards(), 4)
-  const client = await TopicClient.connect(broker)
+  const client = await TopicClient.connect(broker())
   t.after(() => client.close())
   assert.deepEqual(
     (await client.consume('events', 0)).records.map(({ value }) => value),
@@ -76,17 +62,7 @@ test(
   'the columns that 0.9.0 gave to changed unions stay, and derived topics on them keep their results',
   onlyFor(release.commit),
   async t => {
-    const options = { store: await freshStore(), args }
-    let broker = await startTestBroker({ ...options, program: programOf(release) })
-    t.after(async () => {
-      await broker.kill()
-      await removeStore(options.store)
-    })
-    const api = () => apiAt(broker.http)
-    const registry = async (method: string, path: string, body: object) =>
-      (await fetch(broker.http + path, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })).json()
-    const register = async (fields: object) =>
-      (await registry('POST', '/subjects/events-value/versions', { schema: JSON.stringify(record('Event', fields)) })).id
+    const { api, restartWith, register, derive, valuesOf } = await eventsOn(t, 'release', 'NONE')
     const first = async (sql: string) => {
       await patiently('the end of the backfill', async () => {
         const { warnings } = await api().call('POST /sql', { sql: 'SELECT * FROM events' })
@@ -98,8 +74,6 @@ test(
       'SELECT b_struct.string, coalesce(n, n_struct.int)::INT, coalesce(payment.till, payment.Card.till)::INT, coalesce(tip.amount, tip.Tip.amount)::INT'
     const [cash, refunded, tip] = [record('Cash', { coins: 'int' }), record('Refunded', { code: 'int' }), record('Tip', { amount: 'int' })]
 
-    await api().call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
-    await registry('PUT', '/config/events-value', { compatibility: 'NONE' })
     const oldId = await register({
       b: ['int', 'string'],
       n: ['int', 'long'],
@@ -118,21 +92,16 @@ test(
       alone: 'SELECT tip.Tip.amount + 0 AS n FROM events',
       scalar: 'SELECT one.int_struct.int + 0 AS n FROM events',
     }
-    for (const [name, sql] of Object.entries(queries)) await api().call('POST /derived-topics', { name, sql })
-    const valuesOf = async (name: string) => (await caughtUp(api(), name)) && consumed(broker, name)
+    for (const [name, sql] of Object.entries(queries)) await derive(name, sql)
     const before = await Promise.all(Object.keys(queries).map(valuesOf))
 
-    await broker.stop()
-    broker = await startTestBroker(options)
+    await restartWith('current')
     await send(api(), 'events', [old])
     await t.test('the table', async () => assert.deepEqual(await first(columns), ['s', 1, 2, 4]))
     for (const [at, name] of Object.keys(queries).entries())
       await t.test(name, async () => assert.deepEqual(await valuesOf(name), [...before[at], before[at][0]]))
     await t.test('a new query on the whole union gets the right branch', async () => {
-      await api().call('POST /derived-topics', {
-        name: 'whole',
-        sql: 'SELECT event.Paid.amount + 0 AS n, one.int + 0 AS m, hash(event, one) > 0 AS h FROM events',
-      })
+      await derive('whole', 'SELECT event.Paid.amount + 0 AS n, one.int + 0 AS m, hash(event, one) > 0 AS h FROM events')
       assert.equal((await valuesOf('whole'))[0], '{"n":10,"m":3,"h":true}')
     })
   },
