@@ -7,8 +7,9 @@ import { recordFile } from './record.ts'
 import type { Stage } from './stage.ts'
 
 const isTestFile = (path: string): boolean => /\.(test|slow)\.ts$/.test(path)
-/** The folder of `test/` that a path is in. */
-const testFolderOf = (path: string): string | undefined => /^test\/([^/]+)\//.exec(path)?.[1]
+const isOfManual = (path: string): boolean => path.endsWith('.md') || path.startsWith('docs/')
+/** The folder of `test/` that a path is in. The bench counts as a part of `test/bench/`. */
+const testFolderOf = (path: string): string | undefined => /^test\/([^/]+)\//.exec(path.replace(/^bench\//, 'test/$&'))?.[1]
 /** Every stage can reach these. A helper that is found by a computed path must be in one of them. */
 const sharedFolders = ['support', 'runner']
 const isProgram = (path: string): boolean => /\.([cm]?[jt]s|sh|py)$/.test(path)
@@ -16,7 +17,8 @@ const isProgram = (path: string): boolean => /\.([cm]?[jt]s|sh|py)$/.test(path)
 /** Returns the folders of `test/` that the code of a file names, as `test/NAME` or `../NAME`, also in the arguments of `join`. */
 function foldersNamed(code: string, file: string): string[] {
   const paths = code.replaceAll("', '", '/').match(/(\btest\/|(\.\.\/)+(test\/)?)[\w-]+/g) ?? []
-  return paths.flatMap(path => testFolderOf(`${path.includes('test/') ? path.replaceAll('../', '') : posix.join(file, '..', path)}/`) ?? [])
+  const folders = paths.map(path => (path.includes('test/') ? path.replaceAll('../', '') : posix.join(file, '..', path)))
+  return [...folders, ...(code.match(/\bbench\b/) ?? [])].flatMap(folder => testFolderOf(`${folder}/`) ?? [])
 }
 
 /** The files of a work tree at one moment, also those that are not committed, but without the record. */
@@ -43,7 +45,7 @@ export class Tree {
   }
 
   /**
-   * Leaves out the other test files, the folders of `test/` that the stage cannot reach, and Markdown unless the stage reads it.
+   * Leaves out the other test files, the folders of `test/` that the stage cannot reach, and the manual unless the stage reads it.
    * A stage that names no program of `test/` gets all files.
    */
   keyOf({ command }: Stage, seed: number): string {
@@ -52,7 +54,7 @@ export class Tree {
     const readsManual = [...own].some(path => /\.md\b|['/]docs\b/.test(this.#codeOf(path)))
     const folders = this.#foldersReached(command, own)
     const isApart = (path: string): boolean =>
-      isTestFile(path) || !folders.has(testFolderOf(path) ?? 'support') || (!readsManual && path.endsWith('.md'))
+      isTestFile(path) || !folders.has(testFolderOf(path) ?? 'support') || (!readsManual && isOfManual(path))
     const counts = (path: string): boolean => named.length === 0 || own.has(path) || !isApart(path)
     const lines = Array.from(this.#hashes, ([path, hash]) => (counts(path) ? `${path} ${hash}\n` : '')).sort()
     return createHash('sha256')

@@ -23,7 +23,7 @@ test('a key changes with all that its stage can read, and not with a commit', t 
   const write = (path, text) => (mkdirSync(dirname(join(cwd, path)), { recursive: true }), appendFileSync(join(cwd, path), text))
   write('test/plain.slow.ts', '/** See docs/SQL.md. */\n')
   write('test/reading.slow.ts', "import './pages.ts'\nimport '../src/storage/a.ts'\nrun(join(root, 'test', 'named', name))\n")
-  write('test/named/program.ts', "run('../further/run.sh')\nimport '../../storage/a.ts'\n")
+  write('test/named/program.ts', "run('../further/run.sh')\nrun(join(root, 'bench'))\nimport '../../storage/a.ts'\n")
   write('test/pages.ts', "read('README.md')\n")
   git('init --quiet')
   const commit = () => (git('add --all'), git('commit --quiet --no-gpg-sign --message some'))
@@ -43,10 +43,13 @@ test('a key changes with all that its stage can read, and not with a commit', t 
   )
   assert.match(new Tree(cwd).commit, /^\w{8}\+$/)
   assert.equal(changedBy(commit), '')
-  assert.equal(
-    changedBy(() => write('README.md', 'a')),
-    'reading,lint',
-  )
+  for (const path of ['README.md', 'docs/plot.svg', 'bench/main.ts']) {
+    assert.equal(
+      changedBy(() => write(path, 'a')),
+      'reading,lint',
+      path,
+    )
+  }
   assert.equal(
     changedBy(() => write('test/plain.slow.ts', 'a')),
     'plain,lint',
