@@ -9,6 +9,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { cpus, loadavg, release, totalmem } from 'node:os'
 import { dirname } from 'node:path'
 import { parseArgs } from 'node:util'
+import { packageVersion } from '../src/config/package-version.ts'
 import { cases, chooseCases } from './cases/all.ts'
 import { untilIdle } from './idle.ts'
 import { buildLoad } from './load.ts'
@@ -76,6 +77,7 @@ async function run(): Promise<void> {
   const commit = spawnSync('git', ['describe', '--always', '--dirty'], { cwd: import.meta.dirname, encoding: 'utf8' })
   const report = {
     startedAt: new Date().toISOString(),
+    version: packageVersion(),
     ...(commit.status === 0 && { commit: commit.stdout.trim() }),
     quick: options.quick,
     machine,

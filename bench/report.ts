@@ -99,10 +99,11 @@ export function replacePart(text: string, name: string, content: string): string
   return `${text.slice(0, from + begin.length)}\n${content}\n${text.slice(to)}`
 }
 
-function head({ startedAt, commit, seconds, quick, machine, node, results }: Report): string {
+function head({ startedAt, version, commit, seconds, quick, machine, node, results }: Report): string {
   const repeats = Math.max(...results.map(result => result.repeats.length))
+  const code = (version === undefined ? '' : ` with Bayou ${version}`) + (commit === undefined ? '' : ` at commit ${commit}`)
   return (
-    `Run of ${startedAt.slice(0, 10)}${commit === undefined ? '' : ` at commit ${commit}`}, ${Math.round(seconds / 60)} minutes: ${machine.cores} cores (${machine.cpu}), ${machine.memoryGb} GB, Linux ${machine.kernel}, Node ${node};\n` +
+    `Run of ${startedAt.slice(0, 10)}${code}, ${Math.round(seconds / 60)} minutes: ${machine.cores} cores (${machine.cpu}), ${machine.memoryGb} GB, Linux ${machine.kernel}, Node ${node};\n` +
     `load average at the start ${round(machine.loadAverage[0])}. ` +
     (repeats === 1 ? 'No repeats.' : `Medians of ${repeats} repeats, in parentheses the least and the most.`) +
     (quick ? ' **A quick run: short, without repeats, no figures to quote.**' : '')

@@ -31,6 +31,8 @@ export interface Machine {
 
 export interface Report {
   readonly startedAt: string
+  /** Missing in the files of releases before 0.10.0. */
+  readonly version?: string
   /** Missing outside of a git checkout. */
   readonly commit?: string
   readonly seconds: number

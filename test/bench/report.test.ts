@@ -153,7 +153,7 @@ describe('report of the bench', () => {
     await writeFile(json, JSON.stringify(report(results)))
     await writeKeyFigures([json], root)
     const text = await readFile(page, 'utf8')
-    assert.equal(text.match(/^Run of /gm)?.length, 1)
+    assert.deepEqual(text.match(/^Run of [^,]*/gm), ['Run of 2026-01-02 with Bayou 1.2.3 at commit abc'])
     assert.match(text, /^\| 120 fields \| 50 \| 100 \| 0.5 \| 200 \| 400 \| 0.5 \|/m)
   })
 
@@ -225,6 +225,8 @@ function report(results: readonly Result[]): Report {
   const putMs = { count: 1, min: 1, p50: 1, p90: 1, p99: 1, p999: 1, max: 1 }
   return {
     startedAt: '2026-01-02T03:04:05.000Z',
+    version: '1.2.3',
+    commit: 'abc',
     seconds: 60,
     quick: false,
     node: 'v24',
