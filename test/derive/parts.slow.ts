@@ -125,6 +125,7 @@ test('uses of recursive parts', async t => {
       "hex(child || raw) = '08020802'": false,
       '(raw || child)::VARCHAR = (raw || raw)::VARCHAR': false,
       'coalesce(child, raw)::VARCHAR = raw::VARCHAR': false,
+      'raw::VARCHAR IN (SELECT x::VARCHAR FROM (SELECT raw AS x UNION ALL SELECT empty))': false,
       'nullif(child, raw)::VARCHAR IS NULL': false,
       "(coalesce(child, raw) ->> 'id') = '2'": false,
       "(raw || name || child) LIKE '%}'": false,

@@ -38,10 +38,8 @@ import type { Node } from '../tree.ts'
 import { UsedMembers } from './used-members.ts'
 
 type Result = ReturnType<DeriveCalls['compile']>
-/** The rewritten query with the columns that DuckDB gives it, and functions that print and try further statements over its sources. */
+/** The rewritten query with the columns that DuckDB infers, and functions that print and try further statements over its sources. */
 type Bound = Awaited<ReturnType<typeof bind>>
-/** The query with all recursive parts in one form, if it binds so. */
-type Bindings = Record<Form, Binding | undefined>
 
 const DECLARED_MAX = 200
 
@@ -135,11 +133,12 @@ async function withTexts(
   return newest ?? (withText.passed.hasTexts ? await alike(withText) : undefined) ?? typed
 }
 
+/** `bytes` and `json` are the query with all recursive parts in that form, if it binds so. */
 async function compileTree(
   connection: DuckDBConnection,
   bound: Bound,
   { declared }: Declarations,
-  { bytes, json }: Bindings,
+  { bytes, json }: Record<Form, Binding | undefined>,
 ): Promise<Result> {
   const { written, rewriter } = bound
   const isCopied = (at: number): boolean => rewriter.passed.copies.flat().some(({ member }) => member === at)

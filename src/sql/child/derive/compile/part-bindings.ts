@@ -1,4 +1,4 @@
-/** Checks `part-uses.ts` against the types that DuckDB gives a query if all its recursive parts are bytes, and if all are JSON (ADR 215). */
+/** Checks `part-uses.ts` against the types that DuckDB infers for a query if all its recursive parts are bytes, and if all are JSON (ADR 215). */
 import { folded } from '../../../sql-text.ts'
 import { typeOf } from '../bound-plan.ts'
 import type { Application, PlanNode } from '../bound-plan.ts'

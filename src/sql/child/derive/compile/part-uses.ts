@@ -23,6 +23,8 @@ interface Held {
   readonly name?: Node | undefined
   /** Whether it belongs to a query around the current one. */
   readonly isOuter?: boolean
+  /** Whether it is in a known column of a set operation, with what the other queries have there. */
+  readonly isUnited?: boolean
   /** Absent until it is compared with anything. */
   readonly isComparedWithText?: boolean
 }
@@ -116,7 +118,8 @@ export class PartUses {
       const later = String(query['setop_type']).endsWith('BY_NAME')
         ? []
         : [...given, ...leadingItemsOf(query).map(nameOf).slice(given.length)]
-      return (query.children ?? []).flatMap((child, at) => this.#rowOf(child, tables, outer, at === 0 ? given : later))
+      const row = (query.children ?? []).flatMap((child, at) => this.#rowOf(child, tables, outer, at === 0 ? given : later))
+      return row.map(held => ({ ...held, isUnited: held.path[0] !== '*' }))
     }
     const [columns, scope, row]: [Held[], Held[], Held[]] = [[], outer.map(held => ({ ...held, isOuter: true })), []]
     for (const table of tablesIn(query.from_table!)) {
@@ -128,7 +131,7 @@ export class PartUses {
       const starred = item.relation_name === undefined ? columns : this.#below(scope, item.relation_name)
       const held = item.class === 'STAR' ? this.#starred(item, starred, scope) : this.#columnsOf(item, given[at] ?? nameOf(item), scope)
       row.push(...(item.class === 'STAR' && at < given.length ? underAnyName(held) : held))
-      if (item.alias !== undefined && !scope.some(({ path }) => path[0] === folded(item.alias!))) scope.push(...held)
+      if (item.alias !== undefined && held.length > 0 && !scope.some(({ path }) => path[0] === nameOf(item))) scope.push(...held)
     }
     for (const condition of [...operandsOf([query['where_clause']]), ...joinsIn(query.from_table!)]) this.#valueOf(condition, scope)
     return row
@@ -169,9 +172,10 @@ export class PartUses {
 
   /** Returns the parts in a member, or without `member` in an element. The member of a part itself is taken from its JSON. */
   #below(all: readonly Held[], member?: string, name?: Node): Held[] {
+    const step = folded(member ?? '*')
     return all.flatMap(held => {
       const [first, ...path] = held.path
-      if (first === '*' || first === folded(member ?? '*')) return { ...held, path }
+      if (first === '*' || first === step) return { ...held, path }
       if (member === undefined || (first === undefined && isPlace(member))) return held
       if (first === undefined) return this.#take([{ ...held, name: held.name ?? name }], 'json')
       // A place may be that of any named member.
@@ -186,7 +190,7 @@ export class PartUses {
     // `ARRAY(SELECT …)` takes its column by place, which may be that of any column.
     if (node.class === 'POSITIONAL_REFERENCE') named.push(...this.#below(underAnyName(scope.filter(({ isOuter }) => isOuter !== true))))
     // A name that may mean a part does not count as bytes, because it may hide or rename other columns.
-    const meant = named.some(isPart) ? named.filter(one => one.part !== bytes.part || one.path.length > 0) : named
+    const meant = named.some(isPart) ? named.filter(one => one.part !== bytes.part || one.path.length > 0 || one.isUnited) : named
     let held: Held[] = meant.map(one => ({ ...one, name: one.name ?? node }))
     const type = (node['subquery_type'] === 'ANY' ? node['comparison_type'] : (node['subquery_type'] ?? node.type)) as string
     const [kind, operands] = [folded(node.function_name ?? type), operandsOf(node)]
