@@ -25,7 +25,7 @@ export async function eventsOn(t: TestContext, first: 'release' | 'current', com
     store,
     api,
     broker: () => broker,
-    async restartWith(code: typeof first) {
+    restartWith: async (code: typeof first) => {
       await broker.stop()
       broker = await start(code)
     },
