@@ -137,12 +137,14 @@ export class Heartbeat {
 
   async #write(): Promise<boolean> {
     const { env, locksKeys, options, signal } = this.#deps
+    const lastMs = this.#heartbeatMs
     const written = this.#writeHeartbeat()
     if (locksKeys?.() !== true) return await written
     const { intervalMs, timeoutMs } = options.session
     const lateMs = Math.max(intervalMs / 2, Math.min(LATE_FACTOR * this.#tookMs, timeoutMs / 3))
     if ((await within(env.clock, lateMs, written, signal)) === true) return true
-    if (this.#steadilyStalledMs() > SPARE_TIMEOUTS_MAX * timeoutMs) return await written
+    // If an earlier heartbeat has succeeded meanwhile, the key is not locked, and further writes would only add to the store's load.
+    if (this.#heartbeatMs > lastMs || this.#steadilyStalledMs() > SPARE_TIMEOUTS_MAX * timeoutMs) return await written
     const spare = this.#confirmQuickWrites().then(areQuick => areQuick && this.#writeSpare())
     // Verdicts rest on the result. Unless the key seems locked, the store may be just as slow for the heartbeats of the peers.
     if (!this.#seemsLocked) return await written

@@ -290,14 +290,33 @@ for (const [how, delayMs] of Object.entries({
   'are mostly lost': random => (random() < 0.7 ? LOCK_MS : 0),
 }))
   test(`spare heartbeats do not keep a broker whose writes ${how}`, async () => {
-    const times = await withSeeds(40, s => {
+    const times = await withSeeds(200, s => {
       s.leader.gate = operation => (isWrite(operation) ? s.cluster.pass(delayMs(s.cluster.env.random)) : undefined)
       const endMs = s.now() + 20_000
       return s.cluster.until(async () => s.now() >= endMs || (await s.cluster.liveIds()).length < 3, LOCK_MS)
     })
     // Without any spare heartbeat, about two thirds of these brokers are replaced by then.
-    assert.ok(times.filter(ms => ms < 19_000).length >= 20, times.map(Math.round).join(' '))
+    assert.ok(times.filter(ms => ms < 19_000).length >= 110, times.map(Math.round).join(' '))
   })
+
+test('trial writes do not overload a store that only just keeps up', async () => {
+  const cutOff = await withSeeds(6, async s => {
+    const freeMs = [s.now(), s.now()]
+    // Two workers take the requests in order.
+    s.gateAll(operation => {
+      const worker = freeMs.indexOf(Math.min(...freeMs))
+      const tookMs = (operation.startsWith('put') ? 450 : 150) * logNormal(s.cluster.env.random, 0.5)
+      freeMs[worker] = Math.max(s.now(), freeMs[worker]) + tookMs
+      return s.cluster.pass(freeMs[worker] - s.now())
+    })
+    for (const endMs = s.now() + 120_000; s.now() < endMs;) {
+      await Promise.race([s.leader.broker.produce(s.topic, ['r']), s.cluster.pass(15_000)])
+      if (s.nodes.some(({ member }) => member.isCutOff)) return true
+    }
+    return false
+  })
+  assert.deepEqual(cutOff, Array(6).fill(false))
+})
 
 scenario('a store whose writes take 1 to 6 s for all brokers gets few spare heartbeats', async s => {
   const keys = []
