@@ -32,13 +32,17 @@ export function withUnmerged<T extends { readonly layout: Layout }>(
   texts: readonly (readonly string[])[],
 ): T[] {
   const schemas = known.map(({ layout }) => layout)
+  const narrowed = new Map(schemas.map(layout => [layout, new Set<string>()]))
+  for (const { writer, reader } of pairsOf(schemas)) resolve(writer, reader, narrowed.get(reader))
+  const hasNarrowed = narrowed.values().some(fields => fields.size > 0)
+  const isSeen = hasNarrowed && (hasFormerText(schemas, texts) || formerColumns(schemas, columns).length > 0)
+  return known.map(one => ({ ...one, layout: { ...one.layout, unmerged: isSeen ? [...narrowed.get(one.layout)!] : [] } }))
+}
+
+function hasFormerText(schemas: readonly Layout[], texts: readonly (readonly string[])[]): boolean {
   const moves = texts.length === 0 ? [] : formsOf(schemas).flatMap(({ earlier, merged }) => movesBetween(earlier, merged))
   const changed = new Set(moves.map(({ from }) => from[0]?.toLowerCase()))
-  const hasText = texts.some(([name]) => (name === undefined ? changed.size > 0 : changed.has(name.toLowerCase())))
-  const narrowed = new Map(schemas.map(layout => [layout, new Set<string>()]))
-  if (hasText || formerColumns(schemas, columns).length > 0)
-    for (const { writer, reader } of pairsOf(schemas)) resolve(writer, reader, narrowed.get(reader))
-  return known.map(one => ({ ...one, layout: { ...one.layout, unmerged: [...narrowed.get(one.layout)!] } }))
+  return texts.some(([name]) => (name === undefined ? changed.size > 0 : changed.has(name.toLowerCase())))
 }
 
 function pairsOf(schemas: readonly Layout[]): { readonly writer: Layout; readonly reader: Layout }[] {
