@@ -198,7 +198,6 @@ export class ValueEncoder {
     const lacks = this.#lacks.map(lackMark)
     // A file without marks is treated as if it had `untypedMark` and `foreignMark`, so these two are written only together with others.
     if (!isAuto(this.#options)) return lacks.length === 0 ? [] : [untypedMark, foreignMark, ...lacks]
-    const readers = [this.#values, this.#keys].filter(reader => reader instanceof AutoReader)
     const wishes = this.#schema.leaves.flatMap(({ path, wish }) => (wish === null ? [] : [wishMark(path, wish)]))
     const { candidates, gaps } = this.#schema
     const columns = gaps.size === 0 ? [] : this.#schema.fields()
@@ -210,8 +209,12 @@ export class ValueEncoder {
       ...lacks,
       ...Array.from(gaps, ({ path }) => gapMark(path, columns)),
       ...printCandidateMarks(candidates.marks(this.#options.isBackfill !== true)),
-      ...readers.flatMap(reader => reader.marks),
+      ...this.#autoReaders.flatMap(reader => reader.marks),
     ]
+  }
+
+  get #autoReaders(): AutoReader[] {
+    return [this.#values, this.#keys].filter(reader => reader instanceof AutoReader)
   }
 
   get #lacks(): Lack[] {
@@ -219,7 +222,8 @@ export class ValueEncoder {
       .filter(({ reason }) => reason !== 'message')
       .map(miss => (miss.reason === 'name' && miss.field === keyColumn ? { reason: 'keys' } : miss))
     if (this.#schema.hasCutSchema) lacks.push({ reason: 'limit' })
-    for (const field of this.#schema.moved) lacks.push({ reason: 'moved', field })
+    const moved = new Set([...this.#schema.moved, ...this.#autoReaders.flatMap(reader => reader.moved)])
+    for (const field of moved) lacks.push({ reason: 'moved', field })
     for (const reason of this.#unread) lacks.push({ reason })
     if (this.#asBytes['unknown-field'] !== undefined) lacks.push({ reason: 'unknown-field' })
     return lacks

@@ -86,7 +86,7 @@ const [paid, refunded] = [typeOf('Paid', field('amount', 'long')), typeOf('Refun
 
 const movedIn = ({ snapshot }: Scene) =>
   columnFlawsIn({ metadata: snapshot.metadata, files: [...snapshot.allFiles()] }).map(
-    flaw => /^\W*(\w+)\W* lacks values of another type/.exec(flaw)?.[1],
+    flaw => /^\W*([\w.]+)\W* lacks values of another type/.exec(flaw)?.[1],
   )
 
 test('old rows keep their column when a union of one type gains another', () =>
@@ -109,6 +109,20 @@ test('old rows keep their columns when a union becomes one type, and the table s
     assert.deepEqual(await scene.column('event.amount'), [null, null, 30n])
     assert.deepEqual(await scene.column('event.Paid.amount'), [10n, 20n, null])
     assert.deepEqual(movedIn(scene), ['event', 'n'])
+  }))
+
+test('a union that loses a type which no row has is no flaw', () =>
+  Scene.run({ values: auto }, async scene => {
+    const fieldsOf = (...lost: string[]) => [
+      field('d', [...lost, 'long', 'string']),
+      field('m', { type: 'map', values: [...lost, 'long', 'string'] }),
+    ]
+    const first = await scene.schema(fieldsOf('int'))
+    await scene.flush(first({ d: { string: 's' }, m: { k: { long: 1 } } }))
+    await scene.flush((await scene.schema(fieldsOf()))({ d: 5, m: {} }))
+    assert.deepEqual(movedIn(scene), [])
+    await scene.flush(first({ d: { string: 's' }, m: { k: { int: 1 } } }))
+    assert.deepEqual(movedIn(scene), ['m.long'])
   }))
 
 test('a union that loses a type which the column cannot hold keeps its values in a struct', () =>

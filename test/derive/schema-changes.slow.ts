@@ -251,6 +251,18 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(values, ['{"status":"b","s":"B"}'])
   })
 
+  await t.test('a renamed Protobuf field keeps its name wherever its message is used', async () => {
+    const [created, renamed] = ['message Created { Customer customer = 1; }', 'message Customer { string email = 1; string mail = 2; }']
+    const first = proto(`${created} message Customer { string mail = 1; }`)('0a03 0a0161')
+    const rows = (sql: string, later: Buffer) => run(sql, first, later)
+    const updated = proto(`${created.replace('Created', 'Updated')} ${created} ${renamed}`)('0a06 0a0162 120178')
+    const renumbered = proto(`message Created { Customer customer = 2; } ${renamed}`)('1206 0a0162 120178')
+    for (const later of [updated, renumbered])
+      assert.deepEqual(await rows("SELECT customer.mail FROM t WHERE customer.mail = 'b'", later), ['{"mail":"b"}'])
+    const paid = proto(`message Created { Customer customer = 1; Customer payer = 2; } ${renamed}`)('1203 0a0162')
+    assert.deepEqual(await rows('SELECT payer.mail::VARCHAR AS m FROM t', paid), ['{"m":"b"}'])
+  })
+
   await t.test('a plan without mergesUnions gets the branches of an older union', async () => {
     const wide = orders(['null', card, cash])(1, 1, 'visa')
     const narrow = orders(['null', card])(2, 1, 'amex')

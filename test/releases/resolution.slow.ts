@@ -42,6 +42,7 @@ test('misplaced rows of 0.9.0 get their columns, and its derived topics go on', 
 
   await restartWith('current')
   assert.deepEqual(await sums(), { sums: [20, 8], warnings: [] })
+  assert.deepEqual((await api().call('POST /sql', { sql: 'SELECT count(value)::INT FROM events' })).rows, [[0]])
   await produce(1)
   await produce(0)
   assert.deepEqual([await sums(), await cards()], [{ sums: [40, 16], warnings: [] }, 3])

@@ -14,11 +14,13 @@ import type { RecordParts, SchemaRef } from '../schema/schema-ids.ts'
 import { keyParent } from '../schema/schema-readers.ts'
 import type { SchemaOptions } from '../schema/schema-readers.ts'
 import type { TypedColumns } from '../typed-columns.ts'
+import type { ColumnPath } from '../value-fields.ts'
 import { isUnread } from '../as-bytes-reasons.ts'
 import type { AsBytesReason } from '../as-bytes-reasons.ts'
 import { keyDocuments, valueDocuments } from './documents.ts'
 import { jsonMark, subjectKey, unknownKey, unknownMax } from './marks.ts'
 import type { RecordPart } from './marks.ts'
+import type { Move } from './moves.ts'
 import { addColumns, readingOf, withDeclaredTypes } from './readings.ts'
 import { addSchemaColumn, schemaNote } from './schema-column.ts'
 import type { SchemaNote } from './schema-column.ts'
@@ -34,6 +36,7 @@ export class AutoReader {
   readonly #marks = new Set<string>()
   /** Schema ids that the registry does not have, or for which it did not answer. */
   readonly #missing = new Set<SchemaRef>()
+  readonly #moves: { readonly moves: readonly Move[]; readonly values: LayoutReader; readonly above: ColumnPath }[] = []
   #hasDocuments = false
   #lacksSubject = false
 
@@ -55,6 +58,14 @@ export class AutoReader {
   /** The schema ids in the records that have not been looked up yet, each with its number of records. */
   get unknown(): ReadonlyMap<SchemaRef, number> {
     return this.#dispatch.unknown
+  }
+
+  /** The dotted names of the fields that lack a value, because it is in the column of a branch that its union has lost. */
+  get moved(): string[] {
+    return this.#moves.flatMap(({ moves, values: { unusedBranches }, above }) => {
+      const nameOf = (path: readonly string[]): string => [...above, ...path].join('.') || '*'
+      return moves.filter(({ from }) => !unusedBranches.has(nameOf(from))).map(({ to }) => nameOf(to))
+    })
   }
 
   get marks(): string[] {
@@ -112,12 +123,12 @@ export class AutoReader {
     const schema = this.#schema
     const { reader, layout, key, hash, moves } = readingOf(this.#part, ref, writer, this.#options.schemas?.newest)
     this.#marks.add(`${key}=${hash}`)
-    const values = new LayoutReader(layout, schema, this.#columns, () => {
+    const values: LayoutReader = new LayoutReader(layout, schema, this.#columns, () => {
       const parent = this.#parent()
       if (parent === null) return null
       if (this.#part === 'value') addSchemaColumn(schema)
       addColumns(reader, schema, parent)
-      for (const { to } of moves) schema.moved.add([...parent.path, ...to].join('.') || '*')
+      if (moves.length > 0) this.#moves.push({ moves, values, above: parent.path })
       for (const { type, path } of schema.leaves) this.#columns.leaf(type as LeafType, path)
       return parent
     })

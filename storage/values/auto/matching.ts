@@ -1,12 +1,12 @@
 /**
- * Says which fields, branches and named types of two Avro schemas are versions of each other, for tables and derived topics alike. The
+ * Says which fields, branches and named types of two schemas are versions of each other, for tables and derived topics alike. The
  * writer has written a value, and the reader reads it. The schema of a query (`Layout.queried`) may be the older one, so it is also matched
  * by the writer's aliases, and by promotions in reverse.
  *
  * Source: Avro specification 1.12, "Schema Resolution" and "Aliases".
  */
 import { avroBaseOf } from '../layout/avro-base.ts'
-import { resolved } from '../layout/layout.ts'
+import { allMessages, resolved } from '../layout/layout.ts'
 import type { InlineType, Layout, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
 
 /** The reader's field or branch for each of the writer's that has one. The best matches come first. */
@@ -104,6 +104,17 @@ export function matchEarlier(writer: Layout, written: readonly LayoutField[], re
     return (others[bases.indexOf(base)] ?? others[bases.findIndex(other => promotions[base]?.includes(other) === true)])?.[0]
   }
   return matchedBy([firstChoice], written, read)
+}
+
+/** Returns the reader's Protobuf message for each of the writer's that has its name, if need be in another package. Both are indexes. */
+export function matchMessages(writer: Layout, reader: Layout): Map<LayoutType, number> {
+  const known = allMessages(reader.messages ?? [])
+  const [byFullName, bySimpleName] = [Map.groupBy(known, ({ name }) => name), Map.groupBy(known, ({ name }) => simpleName(name))]
+  const pairs = allMessages(writer.messages ?? []).flatMap(({ name, type }) => {
+    const other = (byFullName.get(name) ?? bySimpleName.get(simpleName(name)))?.[0]!.type ?? null
+    return type === null || other === null ? [] : [[type, other] as const]
+  })
+  return new Map(pairs)
 }
 
 function baseOf(type: LayoutType, layout: Layout): string {

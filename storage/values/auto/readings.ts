@@ -38,7 +38,10 @@ export function withDeclaredTypes(layout: Layout): Layout {
  */
 export function readingOf(part: RecordPart, ref: SchemaRef, writer: Layout, newest: FileSchemas['newest']): Reading {
   const found = [newest?.get(schemaKey(part, ref)) ?? []].flat()
-  const reader = found.flatMap(layout => versionIn(withDeclaredTypes(layout), writer) ?? [])[0] ?? writer
+  // A new top-level message has no version in the schema of a query, but the messages in it may have one.
+  const related = found.find(({ format, queried }) => format === 'protobuf' && queried === 'newer')
+  const withoutRoot: Layout | undefined = related && { ...related, root: 'null' }
+  const reader = found.flatMap(layout => versionIn(withDeclaredTypes(layout), writer) ?? [])[0] ?? withoutRoot ?? writer
   const narrowed = new Set<string>()
   const layout = resolve(writer, reader, narrowed)
   const mayHaveMoves = narrowed.size > 0 && reader.queried === undefined

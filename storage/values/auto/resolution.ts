@@ -16,7 +16,7 @@ import type { EnumType, FilledField, InlineType, Layout, LayoutField, LayoutType
 import { leafTypeOf } from '../layout/leaf-types.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
 import { wire as wireTypes, wireOf } from '../protobuf/proto-skip.ts'
-import { branchesOf, hasValue, kindOf, matchBranches, matchEarlier, matchFields } from './matching.ts'
+import { branchesOf, hasValue, kindOf, matchBranches, matchEarlier, matchFields, matchMessages } from './matching.ts'
 
 /** One type can be paired with many types of the other schema. Beyond this many pairs, the writer's types stay as they are. */
 const pairsMax = 20_000
@@ -42,6 +42,9 @@ class Resolver {
   readonly #narrowed: Set<string>
   readonly #types: Named[] = []
   readonly #filled: Record<number, readonly FilledField[]> = {}
+  readonly #empty: number[] = []
+  /** For a newer Protobuf writer: the query's version of each of its messages. It holds also where no known field leads to them. */
+  readonly #namesakes: ReadonlyMap<LayoutType, number>
   readonly #indexes = new Map<string, number>()
   /** Pending tasks that build the types which already have an index. Recursion instead could be as deep as the schema is long. */
   readonly #work: (() => void)[] = []
@@ -52,24 +55,28 @@ class Resolver {
     this.#narrowed = narrowed
     this.#isEarlier = reader.queried === 'older' && reader.unmerged !== undefined
     this.#isWriterNewer = reader.queried === 'newer'
+    this.#namesakes = this.#isWriterNewer ? matchMessages(writer, reader) : new Map()
   }
 
   layout(): Layout {
     const [writer, reader] = [this.#writer, this.#reader]
     const root = this.#type(writer.root, reader.root)
     for (const make of this.#work) make()
-    const { queried } = reader
-    const layout = { format: writer.format, root, types: this.#types, filled: this.#filled, ...(queried && { queried }) }
+    const [{ queried }, empty] = [reader, this.#empty]
+    const marks = { ...(empty.length > 0 && { empty }), ...(queried && { queried }) }
+    const layout = { format: writer.format, root, types: this.#types, filled: this.#filled, ...marks }
     // The records in which branches were wrapped must not pass for top-level fields.
     const isValue = !this.#isEarlier && !hasRootFields(writer) && !hasRootFields(reader) && hasRootFields(layout)
     return isValue ? { ...layout, root: ['record', [['value', root]]] } : layout
   }
 
-  /** Copies a type of one schema into the result unchanged. */
+  /** Copies a type of one schema into the result. It is unchanged, except for the messages in `#namesakes`. */
   #copy(reference: LayoutType, layout: Layout): LayoutType {
     const copy = (inner: LayoutType): LayoutType => this.#copy(inner, layout)
     const fields = (all: readonly LayoutField[]): LayoutField[] => all.map(([name, type, ...wire]) => [name, copy(type), ...wire])
     const type = resolved(reference, layout)
+    const namesake = layout === this.#writer && this.#indexes.size <= pairsMax ? this.#namesakes.get(reference) : undefined
+    if (namesake !== undefined) return this.#type(reference, namesake)
     if (typeof reference === 'number') {
       const key = `${layout === this.#writer ? 'w' : 'r'}${reference}`
       return this.#indexOf(key, () => (type[0] === 'record' ? ['record', fields((type as RecordType)[1])] : (type as Named)))
@@ -104,7 +111,7 @@ class Resolver {
       if (from[0] === 'record' && to[0] === 'record') {
         return this.#indexOf(pair, index => [
           'record',
-          isAvro ? this.#record(written as number, read as number, index) : this.#message(from, to),
+          isAvro ? this.#record(written as number, read as number, index) : this.#message(from, to, index),
         ])
       }
     }
@@ -150,6 +157,7 @@ class Resolver {
       filled.push([first[0], ['union', [nullBranch, [first[0], this.#copy(type, reader)]]], '00'])
     }
     if (filled.length > 0) this.#filled[index] = filled
+    if (filled.length > 0 && !own.some(hasValue)) this.#empty.push(index)
     return own.map(field => {
       const [[name, type], match] = [field, matches.get(field)]
       return match === undefined ? [name, this.#copy(type, writer)] : [match[0], this.#type(type, match[1], `${read} ${match[0]}`)]
@@ -214,7 +222,7 @@ class Resolver {
 
   // ---- Protobuf ---------------------------------------------------------------------------------------------------------------
 
-  #message([, written]: RecordType, [, fields]: RecordType): LayoutField[] {
+  #message([, written]: RecordType, [, fields]: RecordType, index: number): LayoutField[] {
     const byNumber = new Map(fields.map(field => [field[2], field]))
     const numberOf = new Map(fields.map(([name, , number]) => [name, number]))
     const numbers = new Set(written.map(field => field[2]))
@@ -237,7 +245,10 @@ class Resolver {
     const added = lacking.filter(([, type, , mode]) => mode === 'implicit' || isRepeated(type))
     // An empty message would be BINARY. It gets one of the reader's fields as NULL, so that it shares the reader's struct.
     const first = kept.length + added.length === 0 ? (fields.find(([, type]) => !isRepeated(type)) ?? fields[0]) : undefined
-    if (first !== undefined) added.push([first[0], first[1], first[2]!, first[3] === 'group' ? 'group' : 'optional'])
+    if (first !== undefined) {
+      added.push([first[0], first[1], first[2]!, first[3] === 'group' ? 'group' : 'optional'])
+      this.#empty.push(index)
+    }
     return [...kept, ...added.map(([name, type, number, mode]): LayoutField => [name, this.#copy(type, this.#reader), number!, mode!])]
   }
 

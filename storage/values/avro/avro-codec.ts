@@ -3,6 +3,7 @@ import { withSpellings } from '../declared/conversions.ts'
 import { avroBaseOf } from '../layout/avro-base.ts'
 import { guideOf, setNulls, skipEntries, withEntries } from '../layout/codec.ts'
 import type { Codec, Part, Site, WireFormat } from '../layout/codec.ts'
+import { hasOwnLeaf } from '../layout/column-layout.ts'
 import type { ColumnField, ColumnType } from '../layout/column-layout.ts'
 import { resolved } from '../layout/layout.ts'
 import type { Layout, LayoutType } from '../layout/layout.ts'
@@ -77,13 +78,13 @@ class AvroCodec implements Codec {
           ),
         ])
       case 'nullable':
-        return nullable(site, type[1], this.#part(type[2], path), path.length)
+        return nullable(site, type[1], this.#optional(type[2], path), path.length)
       case 'union':
         return this.#union(type[1], path)
       case 'merged':
         return this.#merged(type[1], path)
       case 'array':
-        return this.#list(this.#part(type[1], [...path, listStep, 'element']), path)
+        return this.#list(this.#optional(type[1], [...path, listStep, 'element']), path)
       case 'map':
         return this.#list(
           sequence([this.#part(type[1], [...path, mapStep, 'key']), this.#part(type[2], [...path, mapStep, 'value'])]),
@@ -103,10 +104,27 @@ class AvroCodec implements Codec {
     }
   }
 
+  /** As `#part`, for a value that may be absent. A row is stored as bytes if its template could not tell that the value is present. */
+  #optional(type: ColumnType, path: ColumnPath): Part {
+    const [part, { input }] = [this.#part(type, path), this.#site]
+    if (type === 'null' || hasOwnLeaf(type)) return part
+    return {
+      leaves: part.leaves,
+      read: (row, repetition) => {
+        input.doubt()
+        part.read(row, repetition)
+      },
+      print: () => {
+        throw malformed
+      },
+    }
+  }
+
   /** A struct with a field for each branch. It is NULL for the branch null. */
   #union(fields: readonly ColumnField[], path: ColumnPath): Part {
     const site = this.#site
-    const branches = fields.map(([name, type]) => this.#part(type, [...path, name]))
+    const branches = fields.map(([name, type]) => this.#optional(type, [...path, name]))
+    const uses = fields.map(([name]) => site.branch([...path, name]))
     const filled = branches.filter(({ leaves }) => leaves.length > 0)
     const guides = branches.map(({ leaves }) => (leaves.length === 0 ? null : guideOf(leaves)))
     const nullBranch = fields.findIndex(([, type]) => type === 'null')
@@ -116,6 +134,7 @@ class AvroCodec implements Codec {
       read: (row, repetition) => {
         const index = readIndex(site.input, branches.length)
         const taken = branches[index]!
+        uses[index]!.isUsed = true
         const level = index === nullBranch ? Math.max(0, depth - 1) : depth
         for (const branch of filled) if (branch !== taken) setNulls(branch.leaves, row, repetition, level)
         taken.read(row, repetition)

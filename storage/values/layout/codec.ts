@@ -50,6 +50,13 @@ export interface Spelling {
   observed: string
 }
 
+/** A branch of a union, with the path of its column. */
+interface Branch {
+  readonly path: ColumnPath
+  /** Whether any value that was read has had it. */
+  isUsed: boolean
+}
+
 /** What the parts of one codec share. */
 export class Site {
   readonly input = new WireInput()
@@ -59,6 +66,7 @@ export class Site {
   readonly spellings: Spelling[] = []
   /** The columns that could not hold a value of the current row, each with the reason. */
   readonly lost = new Map<ColumnPath, 'number' | 'type'>()
+  readonly branches: Branch[] = []
   /** Needed to skip parts that are not decoded. A codec that only prints has a layout without types. */
   readonly layout: Layout
   readonly #enums: readonly EnumType[]
@@ -86,6 +94,12 @@ export class Site {
     if (!needsConversion(leaf.values.type, leafTypeOf(type))) return make(leaf)
     const narrow = new LeafCursor(narrowLeaf(leafTypeOf(type)))
     return widened(make(narrow), narrow, leaf, this.input, this.#isExact, () => this.lose(path))
+  }
+
+  branch(path: ColumnPath): Branch {
+    const branch = { path, isUsed: false }
+    this.branches.push(branch)
+    return branch
   }
 
   /** Makes a part whose DOUBLE columns lose an integer instead of rounding it. */

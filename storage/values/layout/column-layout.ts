@@ -52,10 +52,22 @@ export interface ColumnLayout {
   readonly enums: readonly EnumType[]
 }
 
+/** Templates need a leaf in each record. No table has this column, so it prints no bytes, and the record counts as absent. */
+const emptyRecord: GroupType = ['record', [['no field', ['raw', '']]]]
+
+/** Whether a template can tell from the columns where a value of the type is present. It cannot if the type has only filled fields. */
+export function hasOwnLeaf(type: ColumnType): boolean {
+  if (typeof type === 'string') return type !== 'null'
+  if (type[0] === 'record' || type[0] === 'union') return type[1].some(([, field]) => hasOwnLeaf(field))
+  return type[0] === 'array' ? hasOwnLeaf(type[1]) : type[0] !== 'nullable' || hasOwnLeaf(type[2])
+}
+
 export function printColumnLayout({ root, enums }: ColumnLayout): string {
   // Leave out the objects (`Source`, `Filled`): only reading needs them.
   const isKept = (part: unknown): boolean => typeof part !== 'object' || Array.isArray(part)
-  return JSON.stringify([root, ...enums], (_, part: unknown) => (Array.isArray(part) ? part.filter(isKept) : part))
+  const isEmpty = (part: unknown[]): boolean => part[0] === 'record' && Array.isArray(part[1]) && part[1].length === 0
+  const printed = (part: unknown[]): unknown => (isEmpty(part) && part !== (root as unknown) ? emptyRecord : part.filter(isKept))
+  return JSON.stringify([root, ...enums], (_, part: unknown) => (Array.isArray(part) ? printed(part) : part))
 }
 
 /** Returns null if the text is not a valid layout of the format. Other programs can write anything into templates. */

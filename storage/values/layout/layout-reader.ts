@@ -4,7 +4,7 @@
  */
 import type { FieldNode } from '../field-node.ts'
 import type { ItemBudget } from '../item-budget.ts'
-import type { MissReason } from '../missed-fields.ts'
+import type { MissCounter } from '../missed-fields.ts'
 import { PrintedBytes } from '../printed-bytes.ts'
 import { isRepeatedStep, listStep, mapStep } from '../repeats.ts'
 import type { ValueSchema } from '../schema-growth.ts'
@@ -80,6 +80,7 @@ export class LayoutReader {
   /** The templates of the current row group, by prefix and style. */
   readonly #templates = new Map<string, number>()
   #generation = 0
+  readonly #counters = { number: new WeakMap<ColumnPath, MissCounter>(), type: new WeakMap<ColumnPath, MissCounter>() }
 
   /** `parent` returns the struct that holds the columns, or null if there is none. It is called when the columns are added. */
   constructor(layout: Layout, schema: ValueSchema, columns: TypedColumns, parent: () => FieldNode | null = () => schema.root) {
@@ -87,6 +88,12 @@ export class LayoutReader {
     this.#schema = schema
     this.#columns = columns
     this.#parent = parent
+  }
+
+  /** The dotted names of the branches of unions that no value has had. */
+  get unusedBranches(): Set<string> {
+    const unused = this.#compiled?.site.branches.filter(({ isUsed }) => !isUsed) ?? []
+    return new Set(unused.map(({ path }) => fieldOf(this.#schema.mainPathOf(path)).replaceAll('.*', '')))
   }
 
   /** For keys: puts `bytes[start, end)`, without a prefix, into the columns of `row`. A fault leaves other columns of the row as they are. */
@@ -102,7 +109,7 @@ export class LayoutReader {
     site.input.open(bytes, start, end, budget.isUsedUp)
     try {
       this.#isKnown = codec.read(row)
-      if (site.lost.size > 0) for (const [path, reason] of site.lost) this.#countMiss(path, reason)
+      if (site.lost.size > 0) for (const [path, reason] of site.lost) this.#counterOf(path, reason).values++
       return null
     } catch (error) {
       site.clearRow(row)
@@ -141,10 +148,14 @@ export class LayoutReader {
   }
 
   /** A value that is unresolved for a query counts for the query's column, also if the other values of its field go beside that. */
-  #countMiss(path: ColumnPath, reason: MissReason): void {
+  #counterOf(path: ColumnPath, reason: 'number' | 'type'): MissCounter {
+    const known = this.#counters[reason].get(path)
+    if (known !== undefined) return known
     const main = reason === 'type' ? this.#schema.mainPathOf(path) : path
     const isItem = reason === 'type' && path.some(isRepeatedStep) && main.every((name, at) => name === path[at])
-    this.#schema.missed.counter(fieldOf(main), reason, isItem).values++
+    const counter = this.#schema.missed.counter(fieldOf(main), reason, isItem)
+    this.#counters[reason].set(path, counter)
+    return counter
   }
 
   #compile(parent: FieldNode): Compiled {

@@ -75,6 +75,8 @@ export interface Layout {
   readonly declared?: Layout
   /** By the index of a record: the fields of a newer schema that its values lack, with their defaults (`auto/resolution.ts`). */
   readonly filled?: Readonly<Record<number, readonly FilledField[]>>
+  /** The indexes of the records that have only fields of a newer schema, because the writer's are empty. */
+  readonly empty?: readonly number[]
   /** Set on the schema of a derived topic's query, and on the layouts resolved against it: how the writer's schema relates to that one. */
   readonly queried?: 'older' | 'newer'
   /**

@@ -43,6 +43,7 @@ class Placer {
   readonly #leaves = new Map<Group, number>()
   /** The records and unions that enclose the current field. */
   readonly #open = new Set<Group>()
+  readonly #empty: ReadonlySet<unknown>
   /** Leaves that later fields of the open groups need. */
   #reserved = 0
   #fields = 0
@@ -52,6 +53,7 @@ class Placer {
     this.#layout = layout
     this.#schema = schema
     this.#zeroOf = zeroOf
+    this.#empty = new Set(layout.empty?.map(index => layout.types[index]))
   }
 
   placeRoot(parent: FieldNode): Placement {
@@ -190,11 +192,8 @@ class Placer {
       case 'union': {
         if ((this.#fields += type[1].length) > fieldsMax) return null
         const group = this.#group(type, node)
-        if (group[1].some(([, field]) => field !== 'null' && field[0] !== 'none')) return group
-        if (group.length === 2) return null
-        // Only filled fields have columns. Templates lack these, and need a leaf in each record.
-        this.#isComplete = false
-        return group
+        const hasFilled = group.length > 2
+        return hasFilled || group[1].some(([, field]) => field !== 'null' && field[0] !== 'none') ? group : null
       }
       case 'array':
         return around(this.#type(type[1], node.element), element => ['array', element])
@@ -216,8 +215,9 @@ class Placer {
     const members = this.#fieldsOf(group)
     if (members.length === 0 || this.#open.has(group)) return false
     if (this.#schema.hasColumn(parent, name, shape)) return true
-    // The columns of a query are fixed, so a part that was empty in its schema stays BINARY.
-    if (this.#layout.queried !== undefined && this.#schema.hasColumn(parent, name, this.#shape(type, 'binary'))) return false
+    // A query keeps its BINARY columns. So does a table for a record that was empty, because the newer schema has chosen its columns.
+    const isFixed = this.#layout.queried !== undefined || this.#empty.has(group) || this.#open.values().some(open => this.#empty.has(open))
+    if (isFixed && this.#schema.hasColumn(parent, name, this.#shape(type, 'binary'))) return false
     const { leaves, steps } = sizeOf(shape)
     const stepsLeft = pathLengthMax - (parent.path.length + 1 + steps)
     let leavesLeft = this.#schema.leavesLeft - this.#reserved - (leaves - 1)
