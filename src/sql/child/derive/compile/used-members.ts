@@ -18,7 +18,6 @@ export class UsedMembers {
   readonly whole = new Set<string>()
   readonly #taken = new Set<string>()
   readonly #extracted = new Set<string>()
-
   readonly #isKnown: boolean
 
   /** Without `applications`, all members count as used. */
