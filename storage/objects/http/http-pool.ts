@@ -51,7 +51,7 @@ export interface HttpRequest {
    */
   readonly onOverdue?: () => void
   /** Called when the response begins. If it returns false, the request fails, and the body is not downloaded. */
-  readonly wantsResponse?: () => boolean
+  readonly wantsResponse?: (status: number) => boolean
 }
 
 export class HttpTimeoutError extends Error {
@@ -121,6 +121,8 @@ interface Connection extends WatchedConnection {
 export class HttpPool {
   readonly #options: HttpPoolOptions
   readonly #connections = new Set<Connection>()
+  /** The connections of overdue requests whose response has not begun, the oldest first. */
+  readonly #overdue = new Set<Connection>()
   /** The most recently used one is the last, and is used first. */
   #idle: Connection[] = []
   /** Requests without a connection, in order. */
@@ -238,9 +240,9 @@ export class HttpPool {
     const { onOverdue, connection, response } = exchange
     if (onOverdue === undefined || connection === null || response.status !== 0) return false
     if (!exchange.isOverdue) {
-      const overdue = [...this.#connections].filter(other => other.exchange?.isOverdue === true).length
-      if (overdue + 1 > OVERDUE_SHARE * this.#options.connectionsMax) return false
+      if (this.#overdue.size + 1 > OVERDUE_SHARE * this.#options.connectionsMax) return false
       exchange.isOverdue = true
+      this.#overdue.add(connection)
       // The repetition must not take a dead connection that is about to be closed.
       queueMicrotask(onOverdue)
     }
@@ -268,7 +270,8 @@ export class HttpPool {
     const nowMs = clock.monotonic()
     for (const connection of this.#idle) if (connection.usableUntilMs <= nowMs) this.#remove(connection)
     for (const exchange of this.#waiting) {
-      if (this.#idle.length === 0 && (this.#connections.size >= connectionsMax || this.#handshakesInTurn >= HANDSHAKES_PER_TURN)) return
+      if (this.#idle.length === 0 && this.#connections.size >= connectionsMax) return this.#dropOverdue()
+      if (this.#idle.length === 0 && this.#handshakesInTurn >= HANDSHAKES_PER_TURN) return
       this.#waiting.delete(exchange)
       if (isIntact(exchange)) this.#send(exchange, this.#idle.pop() ?? this.#connect())
       else this.#fail(exchange, releasedError())
@@ -278,6 +281,12 @@ export class HttpPool {
       this.#idleTimer = null
       this.#proceed()
     })
+  }
+
+  /** Frees a connection for a waiting request. The newest overdue request is the furthest from its answer, and its repetition goes on. */
+  #dropOverdue(): void {
+    const newest = [...this.#overdue].at(-1)
+    if (newest !== undefined) this.#drop(newest, givenUpError())
   }
 
   #send(exchange: Exchange, connection: Connection): void {
@@ -397,7 +406,9 @@ export class HttpPool {
     // A read that has outlasted its timeout says nothing about the usual latency.
     if (!hadHead && exchange.bytes <= smallWriteBytes && exchange.extensions === 0)
       this.#silence?.answered(connection.heardMs - exchange.sentAtMs)
-    if (!hadHead && response.status !== 0 && exchange.wantsResponse?.() === false) return this.#drop(connection, givenUpError())
+    if (!hadHead && response.status !== 0 && exchange.wantsResponse?.(response.status) === false)
+      return this.#drop(connection, givenUpError())
+    if (exchange.isOverdue && response.status !== 0) this.#overdue.delete(connection)
     if (response.isComplete) return this.#complete(connection, exchange)
     if (hadHead) exchange.arrivedBytes += typeof bytes === 'number' ? bytes : bytes.length
     else if (response.status !== 0) {
@@ -445,6 +456,7 @@ export class HttpPool {
 
   #forget(connection: Connection): void {
     if (!this.#connections.delete(connection)) return
+    this.#overdue.delete(connection)
     this.#options.silence?.delete(connection)
     this.#idle = this.#idle.filter(other => other !== connection)
   }

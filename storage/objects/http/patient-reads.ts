@@ -8,15 +8,15 @@ import type { HttpResponse } from './http-response.ts'
 
 /**
  * Like `pool.request`. While the request is overdue, copies of it are sent one after the other. The first response that begins counts, and
- * no other is downloaded.
+ * no other is downloaded. A failure of the overdue request does not count.
  */
 export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<HttpResponse> {
   const { promise, resolve, reject } = Promise.withResolvers<HttpResponse>()
   const [original, copies] = [new AbortController(), new AbortController()]
   /** Whichever is answered first aborts the other. */
   const send = (own: AbortController, other: AbortController, onOverdue?: () => void): Promise<void> => {
-    const wantsResponse = (): boolean => {
-      if (own.signal.aborted) return false
+    const wantsResponse = (status: number): boolean => {
+      if (own.signal.aborted || (own === original && hasCopy && status >= 499)) return false
       other.abort()
       return true
     }
@@ -28,13 +28,13 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
     reject(error)
   }
   let hasCopy = false
-  /** Whether a request has timed out while the other one still waits for its response. */
-  const isOutlasted = (error: unknown): boolean =>
-    hasCopy && !copies.signal.aborted && !original.signal.aborted && error instanceof HttpTimeoutError
+  /** Whether both requests still waited for their responses. */
+  const bothWaited = (): boolean => hasCopy && !copies.signal.aborted && !original.signal.aborted
+  const isOutlasted = (error: unknown): boolean => bothWaited() && error instanceof HttpTimeoutError
   const sendCopy = (): void => {
     hasCopy = true
     send(copies, original).catch((error: unknown) => (isOutlasted(error) ? sendCopy() : fail(copies, original, error)))
   }
-  send(original, copies, sendCopy).catch((error: unknown) => (isOutlasted(error) ? original.abort() : fail(original, copies, error)))
+  send(original, copies, sendCopy).catch((error: unknown) => (bothWaited() ? original.abort() : fail(original, copies, error)))
   return promise
 }

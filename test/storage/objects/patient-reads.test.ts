@@ -1,4 +1,4 @@
-/** Of a slow read and its copy, only the one that is answered first downloads the object. */
+/** A slow read stays open beside its copy. Only the one that is answered first downloads the object. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -11,23 +11,32 @@ import { readPatiently } from '../../../storage/objects/http/patient-reads.ts'
 import { SilenceWatch } from '../../../storage/objects/http/silence-watch.ts'
 import { SimulatedEnv } from '../../support/env.ts'
 
+async function setUp(t, isDeadAt = _ => false, hasAnswers = true) {
+  const env = new SimulatedEnv(1)
+  const server = createServer()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const host = `127.0.0.1:${server.address().port}`
+  const silence = new SilenceWatch(env.clock)
+  t.mock.method(silence, 'hasAnswerWithin', () => hasAnswers)
+  t.mock.method(silence, 'isDead', () => isDeadAt(env.clock.monotonic()))
+  const pool = new HttpPool({ origin: `http://${host}`, clock: env.clock, connectionsMax: 4, patience: new Patience(10_000), silence })
+  t.after(() => (pool.close(), server.close()))
+  return { env, server, get: () => readPatiently(pool, { method: 'GET', path: '/', headers: { host }, body: [] }) }
+}
+
+/** Returns a read that has timed out once, with the server's responses to it and to its copy. */
+async function overdueRead({ env, server, get }) {
+  const read = get()
+  const [, original] = await once(server, 'request')
+  const copied = once(server, 'request')
+  await env.run(env.clock.sleep(10_001))
+  return { read, original, copy: (await copied)[1] }
+}
+
 for (const [first, name] of ['slow read', 'copy'].entries())
   test(`if the ${name} is answered first, the other response is not downloaded`, { timeout: 20_000 }, async t => {
-    const env = new SimulatedEnv(1)
-    const server = createServer()
-    await once(server.listen(0, '127.0.0.1'), 'listening')
-    const host = `127.0.0.1:${server.address().port}`
-    const silence = new SilenceWatch(env.clock)
-    t.mock.method(silence, 'hasAnswerWithin', () => true)
-    t.mock.method(silence, 'isDead', () => false)
-    const pool = new HttpPool({ origin: `http://${host}`, clock: env.clock, connectionsMax: 8, patience: new Patience(10_000), silence })
-    t.after(() => (pool.close(), server.close()))
-    const read = readPatiently(pool, { method: 'GET', path: '/', headers: { host }, body: [] })
-    const responses = [(await once(server, 'request'))[1]]
-    const copy = once(server, 'request')
-    await env.run(env.clock.sleep(10_001))
-    responses.push((await copy)[1])
-    if (first === 1) responses.reverse()
+    const { read, original, copy } = await overdueRead(await setUp(t))
+    const responses = first === 0 ? [original, copy] : [copy, original]
     const closed = once(responses[1], 'close')
     const heard = t.mock.method(ResponseReader.prototype, 'push')
     responses[0].writeHead(200, { 'content-length': 2 }).write('a')
@@ -39,15 +48,8 @@ for (const [first, name] of ['slow read', 'copy'].entries())
   })
 
 test('a copy goes on when the slow read times out', { timeout: 20_000 }, async t => {
-  const env = new SimulatedEnv(1)
-  const server = createServer()
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const host = `127.0.0.1:${server.address().port}`
-  const silence = new SilenceWatch(env.clock)
-  t.mock.method(silence, 'isDead', () => env.clock.monotonic() < 4000)
-  const pool = new HttpPool({ origin: `http://${host}`, clock: env.clock, connectionsMax: 8, patience: new Patience(10_000), silence })
-  t.after(() => (pool.close(), server.close()))
-  const read = readPatiently(pool, { method: 'GET', path: '/', headers: { host }, body: [] })
+  const { env, server, get } = await setUp(t, nowMs => nowMs < 4000, false)
+  const read = get()
   const closed = once((await once(server, 'request'))[1], 'close')
   const copy = once(server, 'request')
   await env.run(env.clock.sleep(4000))
@@ -56,4 +58,27 @@ test('a copy goes on when the slow read times out', { timeout: 20_000 }, async t
   await closed
   response.end('a')
   assert.equal(String(Buffer.from((await read).body)), 'a')
+})
+
+test('a copy goes on when a gateway fails the slow read', { timeout: 20_000 }, async t => {
+  const { read, original, copy } = await overdueRead(await setUp(t))
+  const heard = t.mock.method(ResponseReader.prototype, 'push')
+  original.writeHead(504).end()
+  while (heard.mock.callCount() === 0) await setImmediate()
+  copy.end('a')
+  assert.equal(String(Buffer.from((await read).body)), 'a')
+})
+
+test('a slow read gives up its connection only when another request needs it', { timeout: 20_000 }, async t => {
+  const scene = await setUp(t)
+  const { read, original, copy } = await overdueRead(scene)
+  const [reads, responses, closed] = [[read], [copy], once(original, 'close')]
+  for (let count = 0; count < 3; count++) {
+    assert.equal(original.closed, false)
+    reads.push(scene.get())
+    responses.push((await once(scene.server, 'request'))[1])
+  }
+  await closed
+  for (const response of responses) response.end('a')
+  for (const one of reads) assert.equal(String(Buffer.from((await one).body)), 'a')
 })
