@@ -119,9 +119,10 @@ class Topic:
         counts["histories"] += size
         changes.update(f"{self.format.schema_type} {name}" for history in self.histories for name in history.made)
 
-    def has_field(self, version, name):
+    def has_member(self, version, name):
         types = [type for history in self.histories for type in types_in(history.versions[version])]
-        return any(f"f{field['number']}" == name for type in types for field in type.get("fields", []))
+        names = [f"f{field['number']}" for type in types for field in type.get("fields", [])]
+        return name in names + [type.get("name", "").rstrip("x") for type in types]
 
     def check_derived(self, known):
         name = f"{self.name}-{known}"
@@ -141,8 +142,8 @@ class Topic:
                     if id not in failures:
                         self.differs(history, f"{where}: a consumer cannot read it, but it has not failed")
             if id in failures:
-                # A struct in an expression also has the columns of removed fields, whose older versions may have had several types.
-                is_removed = not any(self.has_field(known, name) for name in re.findall(r"f\d+", str(failures[id]["field"]))[-1:])
+                # A struct in an expression also has the columns of removed fields and branches, whose older versions may have had several types.
+                is_removed = not any(self.has_member(known, name) for name in re.findall(r"[fR]\d+", str(failures[id]["field"]))[-1:])
                 counts["failed as a consumer does" if len(wanted) < size else "failed otherwise"] += 1
                 if len(wanted) == size and not (is_removed and failures[id]["kind"] == "type"):
                     owners = [history for _, history, path, _ in self.queries[known] if path[0] in str(failures[id]["field"]).split(".")]

@@ -11,6 +11,7 @@ import functools
 import io
 import json
 import re
+import struct
 
 import fastavro
 from schema_histories import Avro, Protobuf, normal
@@ -72,6 +73,9 @@ def shown(type, value, bytes_of=str.encode):
     # SQL returns a DECIMAL as text.
     if type["kind"] == "decimal" or (re.search("int|long|fixed", type["kind"]) and isinstance(value, str)):
         return decimal.Decimal(str(value))
+    # A FLOAT is printed with the fewest digits that identify it.
+    if type["kind"] == "float" and isinstance(value, decimal.Decimal):
+        return struct.unpack("f", struct.pack("f", value))[0]
     return normal(type, value) if type["kind"] in ("date", "timestamp") else value
 
 
@@ -383,8 +387,9 @@ class AvroChanges(Changes, Avro):
             return [self.columns(type["item"], item) for item in value]
         if type["kind"] == "map":
             return {key: self.columns(type["item"], item) for key, item in value.items()}
-        # The library promotes the bytes of a decimal to a text, and then returns a number, which is no value of the reader's type.
-        if type["kind"] == "string" and isinstance(value, decimal.Decimal):
+        # The library promotes the bytes of a decimal to a text, and then returns a number, which is no value of the reader's type. Nor are
+        # the bytes that it returns in the reverse case.
+        if (type["kind"], value.__class__) in [("string", decimal.Decimal), ("decimal", bytes)]:
             raise Unresolved
         # The library returns defaults as they are written.
         return value.encode() if type["kind"] == "bytes" and isinstance(value, str) else value

@@ -263,6 +263,23 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await rows('SELECT payer.mail::VARCHAR AS m FROM t', paid), ['{"m":"b"}'])
   })
 
+  await t.test('an unrelated Protobuf message with the same simple name keeps its symbols', async () => {
+    const event = (name: string, symbols: string) =>
+      `message ${name} { Info info = 1; message Info { State state = 1; } enum State { ${symbols} } }`
+    const [order, refund] = [event('Order', 'NEW = 0; PAID = 1;'), event('Refund', 'OPEN = 0; REJECTED = 1;')]
+    const rows = await run('SELECT info.state FROM t', proto(order)('0a020801'), proto(`${refund} ${order}`)('0a020801'))
+    assert.deepEqual(rows, ['{"state":"REJECTED"}'])
+  })
+
+  await t.test('a text whose branch is removed is not read as the decimal beside it', async () => {
+    const decimal = { type: 'bytes', logicalType: 'decimal', precision: 9, scale: 2 }
+    const [first, second] = [orders([decimal, 'string']), orders(decimal)]
+    assert.deepEqual(await run('SELECT payment + 0 AS p FROM t', second(0, 'a'), first(1, 0, 'a'), first(2, 1, 'a')), [
+      '{"p":0.97}',
+      '1 type payment',
+    ])
+  })
+
   await t.test('a plan without mergesUnions gets the branches of an older union', async () => {
     const wide = orders(['null', card, cash])(1, 1, 'visa')
     const narrow = orders(['null', card])(2, 1, 'amex')

@@ -7,7 +7,7 @@
  */
 import { avroBaseOf } from '../layout/avro-base.ts'
 import { allMessages, resolved } from '../layout/layout.ts'
-import type { InlineType, Layout, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
+import type { DeclaredMessage, InlineType, Layout, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
 
 /** The reader's field or branch for each of the writer's that has one. The best matches come first. */
 type Matches = Map<LayoutField, LayoutField>
@@ -86,8 +86,9 @@ export function matchBranches(
   const isRounded = (from: LayoutType, to: LayoutType): boolean => keepsExact && (from === 'long' || to === 'float')
   // Its bytes keep their own branch too, because they need not be a text.
   const mayShare = ([, type]: LayoutField): boolean => type === baseOf(type, writer) && !(reader.queried === 'newer' && type === 'bytes')
+  const isDecimal = (type: LayoutType): boolean => kindOf(resolved(type, reader)) === 'decimal'
   for (const own of written.filter(branch => !matches.has(branch) && mayShare(branch))) {
-    const shared = read.find(([, to]) => isPromoted(own[1], to) && !isRounded(own[1], to))
+    const shared = read.find(([, to]) => isPromoted(own[1], to) && !isRounded(own[1], to) && !isDecimal(to))
     if (shared !== undefined) matches.set(own, shared)
   }
   return matches
@@ -106,15 +107,23 @@ export function matchEarlier(writer: Layout, written: readonly LayoutField[], re
   return matchedBy([firstChoice], written, read)
 }
 
-/** Returns the reader's Protobuf message for each of the writer's that has its name, if need be in another package. Both are indexes. */
+/**
+ * Returns the reader's Protobuf message for each of the writer's that has its name. Both are indexes. The packages may differ only if the
+ * writer has all the reader's top-level messages, because unrelated messages often have the same simple name.
+ */
 export function matchMessages(writer: Layout, reader: Layout): Map<LayoutType, number> {
-  const known = allMessages(reader.messages ?? [])
-  const [byFullName, bySimpleName] = [Map.groupBy(known, ({ name }) => name), Map.groupBy(known, ({ name }) => simpleName(name))]
-  const pairs = allMessages(writer.messages ?? []).flatMap(({ name, type }) => {
-    const other = (byFullName.get(name) ?? bySimpleName.get(simpleName(name)))?.[0]!.type ?? null
-    return type === null || other === null ? [] : [[type, other] as const]
+  const [own, known] = [byNameInPackage(writer), byNameInPackage(reader)]
+  const isSameFile = (reader.messages ?? []).every(({ name }) => own.has(simpleName(name)))
+  const pairs = [...own].flatMap(([key, { name, type }]) => {
+    const other = known.get(key)
+    return type === null || other?.type == null || (other.name !== name && !isSameFile) ? [] : [[type, other.type] as const]
   })
   return new Map(pairs)
+}
+
+function byNameInPackage({ messages = [] }: Layout): Map<string, DeclaredMessage> {
+  const start = (messages[0]?.name.lastIndexOf('.') ?? -1) + 1
+  return new Map(allMessages(messages).map(message => [message.name.slice(start), message]))
 }
 
 function baseOf(type: LayoutType, layout: Layout): string {

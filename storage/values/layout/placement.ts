@@ -135,8 +135,9 @@ class Placer {
     if (type === 'timestamp') return this.#timestamp(parent, name)
     const shape = this.#shape(type, 'struct')
     const inner = innermostOf(type, this.#layout)
-    const isStruct = isGroup(inner) && this.#isStruct(parent, name, type, inner)
-    if (isGroup(inner) && !isStruct && this.#fieldsOf(inner).length > 0 && !this.#open.has(inner)) this.#schema.hasCutSchema = true
+    const mayBeStruct = isGroup(inner) && !this.#staysBinary(parent, name, type, inner)
+    const isStruct = mayBeStruct && this.#isStruct(parent, name, type, inner)
+    if (mayBeStruct && !isStruct) this.#schema.hasCutSchema = true
     const wanted = isStruct ? shape : this.#leafShape(parent, name, type)
     // A timestamp's struct needs two leaves: the time and its nanoseconds.
     const isTight = inner === 'timestamp' && sizeOf(shape).leaves >= this.#schema.leavesLeft
@@ -210,14 +211,19 @@ class Placer {
     }
   }
 
+  /** Whether a group is BINARY for a reason other than a limit. */
+  #staysBinary(parent: FieldNode, name: string, type: LayoutType, group: Group): boolean {
+    if (this.#fieldsOf(group).length === 0 || this.#open.has(group)) return true
+    // A query keeps its BINARY columns. So does a table for a record that was empty, because the newer schema has chosen its columns.
+    const isFixed = this.#layout.queried !== undefined || this.#empty.has(group) || this.#open.values().some(open => this.#empty.has(open))
+    const has = (form: 'struct' | 'binary'): boolean => this.#schema.hasColumn(parent, name, this.#shape(type, form))
+    return isFixed && !has('struct') && has('binary')
+  }
+
   #isStruct(parent: FieldNode, name: string, type: LayoutType, group: Group): boolean {
     const shape = this.#shape(type, 'struct')
     const members = this.#fieldsOf(group)
-    if (members.length === 0 || this.#open.has(group)) return false
     if (this.#schema.hasColumn(parent, name, shape)) return true
-    // A query keeps its BINARY columns. So does a table for a record that was empty, because the newer schema has chosen its columns.
-    const isFixed = this.#layout.queried !== undefined || this.#empty.has(group) || this.#open.values().some(open => this.#empty.has(open))
-    if (isFixed && this.#schema.hasColumn(parent, name, this.#shape(type, 'binary'))) return false
     const { leaves, steps } = sizeOf(shape)
     const stepsLeft = pathLengthMax - (parent.path.length + 1 + steps)
     let leavesLeft = this.#schema.leavesLeft - this.#reserved - (leaves - 1)

@@ -36,7 +36,7 @@ test('only a row in which the record is optional or repeated, and present, is al
   }
 })
 
-test('the older values add no column to those of the newest schema', () => {
+test('the older values add no column and no flaw to those of the newest schema', () => {
   const many = Array.from({ length: 300 }, (_, at) => at + 1)
   const avro = fields => avroLayout(record('R', { d: record('E', fields) }))
   const proto = fields => protoLayout(`syntax = "proto3"; message R { E d = 1; } message E { ${fields} }`)
@@ -52,8 +52,8 @@ test('the older values add no column to those of the newest schema', () => {
     const { schema } = new Rows()
     const paths = () => schema.leaves.map(({ path }) => path.join('.'))
     addColumns(reader, schema, schema.root)
-    const before = paths()
+    const before = [paths(), schema.hasCutSchema]
     addColumns(resolve(writer, reader), schema, schema.root)
-    assert.deepEqual(paths(), before)
+    assert.deepEqual([paths(), schema.hasCutSchema], before)
   }
 })
