@@ -11,14 +11,14 @@ import { readPatiently } from '../../../storage/objects/http/patient-reads.ts'
 import { SilenceWatch } from '../../../storage/objects/http/silence-watch.ts'
 import { SimulatedEnv } from '../../support/env.ts'
 
-async function setUp(t, isDeadAt = _ => false, hasAnswers = true) {
+async function setUp(t, deadUntilMs = 0, hasAnswers = true) {
   const env = new SimulatedEnv(1)
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const host = `127.0.0.1:${server.address().port}`
   const silence = new SilenceWatch(env.clock)
   t.mock.method(silence, 'hasAnswerWithin', () => hasAnswers)
-  t.mock.method(silence, 'isDead', () => isDeadAt(env.clock.monotonic()))
+  t.mock.method(silence, 'isDead', () => env.clock.monotonic() < deadUntilMs)
   const pool = new HttpPool({ origin: `http://${host}`, clock: env.clock, connectionsMax: 4, patience: new Patience(10_000), silence })
   t.after(() => (pool.close(), server.close()))
   return { env, server, get: () => readPatiently(pool, { method: 'GET', path: '/', headers: { host }, body: [] }) }
@@ -48,7 +48,7 @@ for (const [first, name] of ['slow read', 'copy'].entries())
   })
 
 test('a copy goes on when the slow read times out', { timeout: 20_000 }, async t => {
-  const { env, server, get } = await setUp(t, nowMs => nowMs < 4000, false)
+  const { env, server, get } = await setUp(t, 4000, false)
   const read = get()
   const closed = once((await once(server, 'request'))[1], 'close')
   const copy = once(server, 'request')
