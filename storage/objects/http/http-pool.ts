@@ -131,6 +131,8 @@ export class HttpPool {
   /** Runs while there are idle connections. */
   #idleTimer: Timer | null = null
   #handshakesInTurn = 0
+  /** No request becomes overdue before this time, because others have recently waited for a connection. */
+  #crowdedUntilMs = -Infinity
   #isClosed = false
 
   constructor(options: HttpPoolOptions) {
@@ -240,7 +242,8 @@ export class HttpPool {
     const { onOverdue, connection, response } = exchange
     if (onOverdue === undefined || connection === null || response.status !== 0) return false
     if (!exchange.isOverdue) {
-      if (this.#overdue.size + 1 > OVERDUE_SHARE * this.#options.connectionsMax) return false
+      const { clock, connectionsMax } = this.#options
+      if (clock.monotonic() < this.#crowdedUntilMs || this.#overdue.size + 1 > OVERDUE_SHARE * connectionsMax) return false
       exchange.isOverdue = true
       this.#overdue.add(connection)
       // The repetition must not take a dead connection that is about to be closed.
@@ -285,6 +288,7 @@ export class HttpPool {
 
   /** Frees a connection for a waiting request. The newest overdue request is the furthest from its answer, and its repetition goes on. */
   #dropOverdue(): void {
+    this.#crowdedUntilMs = this.#options.clock.monotonic() + this.#options.patience.deadlineMs
     const newest = [...this.#overdue].at(-1)
     if (newest !== undefined) this.#drop(newest, givenUpError())
   }

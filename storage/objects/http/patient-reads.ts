@@ -16,7 +16,7 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
   /** Whichever is answered first aborts the other. */
   const send = (own: AbortController, other: AbortController, onOverdue?: () => void): Promise<void> => {
     const wantsResponse = (status: number): boolean => {
-      if (own.signal.aborted || (own === original && hasCopy && status >= 499)) return false
+      if (own.signal.aborted || (own === original && hasCopy && isFailure(status))) return false
       other.abort()
       return true
     }
@@ -37,4 +37,9 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
   }
   send(original, copies, sendCopy).catch((error: unknown) => (bothWaited() ? original.abort() : fail(original, copies, error)))
   return promise
+}
+
+/** Whether a status says that the request has failed, so that it is no answer about the object. */
+function isFailure(status: number): boolean {
+  return status === 408 || status === 429 || status >= 499
 }

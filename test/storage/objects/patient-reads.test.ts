@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { HttpPool } from '../../../storage/objects/http/http-pool.ts'
+import { HttpPool, HttpTimeoutError } from '../../../storage/objects/http/http-pool.ts'
 import { ResponseReader } from '../../../storage/objects/http/http-response.ts'
 import { Patience } from '../../../storage/objects/http/patience.ts'
 import { readPatiently } from '../../../storage/objects/http/patient-reads.ts'
@@ -60,14 +60,15 @@ test('a copy goes on when the slow read times out', { timeout: 20_000 }, async t
   assert.equal(String(Buffer.from((await read).body)), 'a')
 })
 
-test('a copy goes on when a gateway fails the slow read', { timeout: 20_000 }, async t => {
-  const { read, original, copy } = await overdueRead(await setUp(t))
-  const heard = t.mock.method(ResponseReader.prototype, 'push')
-  original.writeHead(504).end()
-  while (heard.mock.callCount() === 0) await setImmediate()
-  copy.end('a')
-  assert.equal(String(Buffer.from((await read).body)), 'a')
-})
+for (const status of [408, 429, 504])
+  test(`a copy goes on when a gateway fails the slow read with ${status}`, { timeout: 20_000 }, async t => {
+    const { read, original, copy } = await overdueRead(await setUp(t))
+    const heard = t.mock.method(ResponseReader.prototype, 'push')
+    original.writeHead(status).end()
+    while (heard.mock.callCount() === 0) await setImmediate()
+    copy.end('a')
+    assert.equal(String(Buffer.from((await read).body)), 'a')
+  })
 
 test('a slow read gives up its connection only when another request needs it', { timeout: 20_000 }, async t => {
   const scene = await setUp(t)
@@ -81,4 +82,14 @@ test('a slow read gives up its connection only when another request needs it', {
   await closed
   for (const response of responses) response.end('a')
   for (const one of reads) assert.equal(String(Buffer.from((await one).body)), 'a')
+})
+
+test('no read stays open while requests wait for connections', { timeout: 20_000 }, async t => {
+  const { env, get } = await setUp(t)
+  const reads = Promise.allSettled(Array.from({ length: 4 }, get))
+  await env.run(env.clock.sleep(5000))
+  const waiting = get().catch(error => error)
+  await env.run(env.clock.sleep(5001))
+  for (const { reason } of await reads) assert.ok(reason instanceof HttpTimeoutError)
+  t.after(() => waiting)
 })
