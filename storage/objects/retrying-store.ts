@@ -5,6 +5,7 @@ import type { Env } from '../env.ts'
 import { retry } from '../tasks/retry.ts'
 import type { RetryOptions } from '../tasks/retry.ts'
 import type { DeletionRules } from './deletion-rules.ts'
+import { RepeatedReadError } from './http/patient-reads.ts'
 import { multipart } from './multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
 import { StoreError } from './object-store.ts'
@@ -86,7 +87,8 @@ export class RetryingStore implements ObjectStore {
   }
 
   #retry<T>(operation: () => Promise<T>): Promise<T> {
-    return retry(this.#env, operation, this.#options)
+    const when = (error: unknown): boolean => error instanceof StoreError && error.retriable && !(error.cause instanceof RepeatedReadError)
+    return retry(this.#env, operation, { when, ...this.#options })
   }
 
   #retryChange<T>(change: () => Promise<T>): Promise<T> {

@@ -6,6 +6,12 @@ import { HttpTimeoutError } from './http-pool.ts'
 import type { HttpPool, HttpRequest } from './http-pool.ts'
 import type { HttpResponse } from './http-response.ts'
 
+/** With the original, this many copies are as many requests as `RetryingStore` makes. */
+const COPIES_MAX = 3
+
+/** A read has timed out after it was repeated as often as any other. */
+export class RepeatedReadError extends HttpTimeoutError {}
+
 /**
  * Like `pool.request`. While the request is overdue, copies of it are sent one after the other. The first response that begins counts, and
  * no other is downloaded. A failure of the overdue request does not count.
@@ -16,7 +22,7 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
   /** Whichever is answered first aborts the other. */
   const send = (own: AbortController, other: AbortController, onOverdue?: () => void): Promise<void> => {
     const wantsResponse = (status: number): boolean => {
-      if (own.signal.aborted || (own === original && hasCopy && isFailure(status))) return false
+      if (own.signal.aborted || (own === original && copyCount > 0 && isFailure(status))) return false
       other.abort()
       return true
     }
@@ -25,14 +31,14 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
   const fail = (own: AbortController, other: AbortController, error: unknown): void => {
     if (own.signal.aborted) return
     other.abort()
-    reject(error)
+    reject(copyCount >= COPIES_MAX && error instanceof HttpTimeoutError ? new RepeatedReadError(error.message) : error)
   }
-  let hasCopy = false
+  let copyCount = 0
   /** Whether both requests still waited for their responses. */
-  const bothWaited = (): boolean => hasCopy && !copies.signal.aborted && !original.signal.aborted
+  const bothWaited = (): boolean => copyCount > 0 && !copies.signal.aborted && !original.signal.aborted
   const isOutlasted = (error: unknown): boolean => bothWaited() && error instanceof HttpTimeoutError
   const sendCopy = (): void => {
-    hasCopy = true
+    copyCount++
     send(copies, original).catch((error: unknown) => (isOutlasted(error) ? sendCopy() : fail(copies, original, error)))
   }
   send(original, copies, sendCopy).catch((error: unknown) => (bothWaited() ? original.abort() : fail(original, copies, error)))
@@ -41,5 +47,5 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
 
 /** Whether a status says that the request has failed, so that it is no answer about the object. */
 function isFailure(status: number): boolean {
-  return status === 408 || status === 429 || status >= 499
+  return status === 400 || status === 408 || status === 429 || status >= 499
 }

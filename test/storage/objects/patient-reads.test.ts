@@ -9,6 +9,8 @@ import { ResponseReader } from '../../../storage/objects/http/http-response.ts'
 import { Patience } from '../../../storage/objects/http/patience.ts'
 import { readPatiently } from '../../../storage/objects/http/patient-reads.ts'
 import { SilenceWatch } from '../../../storage/objects/http/silence-watch.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
+import { RetryingStore } from '../../../storage/objects/retrying-store.ts'
 import { SimulatedEnv } from '../../support/env.ts'
 
 async function setUp(t, deadUntilMs = 0, hasAnswers = true) {
@@ -60,7 +62,7 @@ test('a copy goes on when the slow read times out', { timeout: 20_000 }, async t
   assert.equal(String(Buffer.from((await read).body)), 'a')
 })
 
-for (const status of [408, 429, 504])
+for (const status of [400, 408, 429, 504])
   test(`a copy goes on when a gateway fails the slow read with ${status}`, { timeout: 20_000 }, async t => {
     const { read, original, copy } = await overdueRead(await setUp(t))
     const heard = t.mock.method(ResponseReader.prototype, 'push')
@@ -92,4 +94,13 @@ test('no read stays open while requests wait for connections', { timeout: 20_000
   await env.run(env.clock.sleep(5001))
   for (const { reason } of await reads) assert.ok(reason instanceof HttpTimeoutError)
   t.after(() => waiting)
+})
+
+test('a read whose copies have timed out too is not retried, but one without copies is', { timeout: 20_000 }, async t => {
+  for (const hasAnswers of [true, false]) {
+    const { env, get } = await setUp(t, 0, hasAnswers)
+    const read = t.mock.fn(() => get().catch(cause => Promise.reject(new StoreError('timeout', 'no answer', { cause }))))
+    await assert.rejects(env.run(new RetryingStore({ get: read }, env).get('key')), { kind: 'timeout', retriable: true })
+    assert.equal(read.mock.callCount(), hasAnswers ? 1 : 4)
+  }
 })
