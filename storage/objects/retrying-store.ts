@@ -87,7 +87,12 @@ export class RetryingStore implements ObjectStore {
   }
 
   #retry<T>(operation: () => Promise<T>): Promise<T> {
-    const when = (error: unknown): boolean => error instanceof StoreError && error.retriable && !(error.cause instanceof RepeatedReadError)
+    let failures = 0
+    const when = (error: unknown): boolean => {
+      if (!(error instanceof StoreError && error.retriable)) return false
+      failures += 1 + (error.cause instanceof RepeatedReadError ? error.cause.failedCopies : 0)
+      return failures < this.#options.attempts!
+    }
     return retry(this.#env, operation, { when, ...this.#options })
   }
 

@@ -6,11 +6,14 @@ import { HttpTimeoutError } from './http-pool.ts'
 import type { HttpPool, HttpRequest } from './http-pool.ts'
 import type { HttpResponse } from './http-response.ts'
 
-/** With the original, this many copies are as many requests as `RetryingStore` makes. */
-const COPIES_MAX = 3
-
-/** A read has timed out after it was repeated as often as any other. */
-export class RepeatedReadError extends HttpTimeoutError {}
+/** A read has timed out. `RetryingStore` counts each of its copies that has timed out too as a retry. */
+export class RepeatedReadError extends HttpTimeoutError {
+  readonly failedCopies: number
+  constructor(message: string, failedCopies: number) {
+    super(message)
+    this.failedCopies = failedCopies
+  }
+}
 
 /**
  * Like `pool.request`. While the request is overdue, copies of it are sent one after the other. The first response that begins counts, and
@@ -22,7 +25,7 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
   /** Whichever is answered first aborts the other. */
   const send = (own: AbortController, other: AbortController, onOverdue?: () => void): Promise<void> => {
     const wantsResponse = (status: number): boolean => {
-      if (own.signal.aborted || (own === original && copyCount > 0 && isFailure(status))) return false
+      if (own.signal.aborted || (own === original && hasCopy && !isAnswer(status))) return false
       other.abort()
       return true
     }
@@ -31,21 +34,24 @@ export function readPatiently(pool: HttpPool, request: HttpRequest): Promise<Htt
   const fail = (own: AbortController, other: AbortController, error: unknown): void => {
     if (own.signal.aborted) return
     other.abort()
-    reject(copyCount >= COPIES_MAX && error instanceof HttpTimeoutError ? new RepeatedReadError(error.message) : error)
+    reject(error instanceof HttpTimeoutError ? new RepeatedReadError(error.message, failedCopies) : error)
   }
-  let copyCount = 0
+  let hasCopy = false
+  let failedCopies = 0
   /** Whether both requests still waited for their responses. */
-  const bothWaited = (): boolean => copyCount > 0 && !copies.signal.aborted && !original.signal.aborted
-  const isOutlasted = (error: unknown): boolean => bothWaited() && error instanceof HttpTimeoutError
+  const bothWaited = (): boolean => hasCopy && !copies.signal.aborted && !original.signal.aborted
   const sendCopy = (): void => {
-    copyCount++
-    send(copies, original).catch((error: unknown) => (isOutlasted(error) ? sendCopy() : fail(copies, original, error)))
+    hasCopy = true
+    send(copies, original).catch((error: unknown) => {
+      if (!copies.signal.aborted) failedCopies++
+      return bothWaited() && error instanceof HttpTimeoutError ? sendCopy() : fail(copies, original, error)
+    })
   }
   send(original, copies, sendCopy).catch((error: unknown) => (bothWaited() ? original.abort() : fail(original, copies, error)))
   return promise
 }
 
-/** Whether a status says that the request has failed, so that it is no answer about the object. */
-function isFailure(status: number): boolean {
-  return status === 400 || status === 408 || status === 429 || status >= 499
+/** Whether a status is an answer about the object. Any other says that the request has failed. */
+function isAnswer(status: number): boolean {
+  return status < 300 || status === 404
 }

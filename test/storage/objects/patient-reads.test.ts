@@ -13,13 +13,13 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import { RetryingStore } from '../../../storage/objects/retrying-store.ts'
 import { SimulatedEnv } from '../../support/env.ts'
 
-async function setUp(t, deadUntilMs = 0, hasAnswers = true) {
+async function setUp(t, deadUntilMs = 0, hasAnswers = () => true) {
   const env = new SimulatedEnv(1)
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const host = `127.0.0.1:${server.address().port}`
   const silence = new SilenceWatch(env.clock)
-  t.mock.method(silence, 'hasAnswerWithin', () => hasAnswers)
+  t.mock.method(silence, 'hasAnswerWithin', () => hasAnswers(env.clock.monotonic()))
   t.mock.method(silence, 'isDead', () => env.clock.monotonic() < deadUntilMs)
   const pool = new HttpPool({ origin: `http://${host}`, clock: env.clock, connectionsMax: 4, patience: new Patience(10_000), silence })
   t.after(() => (pool.close(), server.close()))
@@ -50,7 +50,7 @@ for (const [first, name] of ['slow read', 'copy'].entries())
   })
 
 test('a copy goes on when the slow read times out', { timeout: 20_000 }, async t => {
-  const { env, server, get } = await setUp(t, 4000, false)
+  const { env, server, get } = await setUp(t, 4000, () => false)
   const read = get()
   const closed = once((await once(server, 'request'))[1], 'close')
   const copy = once(server, 'request')
@@ -62,7 +62,7 @@ test('a copy goes on when the slow read times out', { timeout: 20_000 }, async t
   assert.equal(String(Buffer.from((await read).body)), 'a')
 })
 
-for (const status of [400, 408, 429, 504])
+for (const status of [400, 403, 408, 429, 504])
   test(`a copy goes on when a gateway fails the slow read with ${status}`, { timeout: 20_000 }, async t => {
     const { read, original, copy } = await overdueRead(await setUp(t))
     const heard = t.mock.method(ResponseReader.prototype, 'push')
@@ -96,11 +96,28 @@ test('no read stays open while requests wait for connections', { timeout: 20_000
   t.after(() => waiting)
 })
 
-test('a read whose copies have timed out too is not retried, but one without copies is', { timeout: 20_000 }, async t => {
-  for (const hasAnswers of [true, false]) {
+const retrying = (env, get) =>
+  new RetryingStore({ get: () => get().catch(cause => Promise.reject(new StoreError('timeout', 'no answer', { cause }))) }, env)
+
+for (const [traffic, hasAnswers, limitMs] of [
+  ['steady', () => true, 51_000],
+  ['no', () => false, 41_000],
+  ['intermittent', ms => ms % 20_000 > 5000 && ms % 20_000 < 15_000, 41_000],
+])
+  test(`beside ${traffic} traffic, a read without an answer fails after its four tries`, { timeout: 20_000 }, async t => {
     const { env, get } = await setUp(t, 0, hasAnswers)
-    const read = t.mock.fn(() => get().catch(cause => Promise.reject(new StoreError('timeout', 'no answer', { cause }))))
-    await assert.rejects(env.run(new RetryingStore({ get: read }, env).get('key')), { kind: 'timeout', retriable: true })
-    assert.equal(read.mock.callCount(), hasAnswers ? 1 : 4)
-  }
+    await assert.rejects(env.run(retrying(env, get).get('key')), { kind: 'timeout', retriable: true })
+    assert.ok(env.clock.monotonic() >= 40_000 && env.clock.monotonic() < limitMs, `${env.clock.monotonic()} ms`)
+  })
+
+test('a copy that was given up for a response that then stalls does not count as a try', { timeout: 20_000 }, async t => {
+  const { env, server, get } = await setUp(t)
+  const { original, read } = await overdueRead({ env, server, get: () => retrying(env, get).get('key') })
+  for (let copies = 1; copies < 3; copies++) await Promise.all([once(server, 'request'), env.run(env.clock.sleep(10_001))])
+  const heard = t.mock.method(ResponseReader.prototype, 'push')
+  original.writeHead(200, { 'content-length': 2 }).write('a')
+  while (heard.mock.callCount() === 0) await setImmediate()
+  server.on('request', (_, response) => response.end('ab'))
+  const [answer] = await Promise.all([read, env.run(env.clock.sleep(11_000))])
+  assert.equal(String(Buffer.from(answer.body)), 'ab')
 })
