@@ -351,4 +351,18 @@ test('changes of the schema of a source', async t => {
       assert.equal((await run('SELECT p FROM t WHERE p IS NOT NULL', records[0], records[1]))[0], '{"p":{"shop":"a"}}')
     }
   })
+
+  await t.test('a union or record where the query has bytes fails its record, and NULL stays NULL', async () => {
+    const bytes = orders(['null', 'bytes'])(0, 1, 'a')
+    const [union, other] = [orders(['null', 'int', 'boolean']), orders(['null', card])]
+    const rows = (sql: string) => run(sql, bytes, union(1, 0), union(2, 1, 5), other(3, 0), other(4, 1, 'a'))
+    assert.deepEqual(await rows('SELECT hex(payment) AS h FROM t'), ['{"h":null}', '{"h":null}', '1 type payment', '3 type payment'])
+    assert.deepEqual((await rows('SELECT id FROM t WHERE payment IS NULL')).slice(0, 2), ['{"id":1}', '{"id":3}'])
+  })
+
+  await t.test('a Protobuf message where the query has bytes is its encoding, also under another number', async () => {
+    const [first, same, moved] = ['bytes f = 2;', 'A f = 2;', 'A f = 3;'].map(f => proto(`message M { ${f} } message A { int32 x = 1; }`))
+    const rows = await run('SELECT hex(f) AS h FROM t', first('120161'), same('12020805'), moved('1a020805'))
+    assert.deepEqual(rows, ['{"h":"0805"}', '{"h":"0805"}'])
+  })
 })

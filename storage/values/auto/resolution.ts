@@ -43,6 +43,7 @@ class Resolver {
   readonly #types: Named[] = []
   readonly #filled: Record<number, readonly FilledField[]> = {}
   readonly #empty: number[] = []
+  readonly #matched: number[] = []
   /** For a newer Protobuf writer: the query's version of each of its messages. It holds also where no known field leads to them. */
   readonly #namesakes: ReadonlyMap<LayoutType, number>
   readonly #indexes = new Map<string, number>()
@@ -63,7 +64,7 @@ class Resolver {
     const root = this.#type(writer.root, reader.root)
     for (const make of this.#work) make()
     const [{ queried }, empty] = [reader, this.#empty]
-    const marks = { ...(empty.length > 0 && { empty }), ...(queried && { queried }) }
+    const marks = { ...(empty.length > 0 && { empty }), ...(queried && { queried, matched: this.#matched }) }
     const layout = { format: writer.format, root, types: this.#types, filled: this.#filled, ...marks }
     // The records in which branches were wrapped must not pass for top-level fields.
     const isValue = !this.#isEarlier && !hasRootFields(writer) && !hasRootFields(reader) && hasRootFields(layout)
@@ -109,10 +110,10 @@ class Resolver {
       if (from[0] === 'map' && to[0] === 'map') return ['map', this.#type(from[1], to[1]), this.#type(from[2], to[2], field)]
       if (from[0] === 'enum' && to[0] === 'enum') return this.#indexOf(pair, () => this.#enum(from, to, read as number))
       if (from[0] === 'record' && to[0] === 'record') {
-        return this.#indexOf(pair, index => [
-          'record',
-          isAvro ? this.#record(written as number, read as number, index) : this.#message(from, to, index),
-        ])
+        return this.#indexOf(pair, index => {
+          this.#matched.push(index)
+          return ['record', isAvro ? this.#record(written as number, read as number, index) : this.#message(from, to, index)]
+        })
       }
     }
     if (!(isAvro ? readsAvroAs(from, to) : readsProtobufAs(from, to))) return this.#copy(written, this.#writer)

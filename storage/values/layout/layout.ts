@@ -77,6 +77,8 @@ export interface Layout {
   readonly filled?: Readonly<Record<number, readonly FilledField[]>>
   /** The indexes of the records that have only fields of a newer schema, because the writer's are empty. */
   readonly empty?: readonly number[]
+  /** In a layout that is resolved against the schema of a query: the indexes of the records that have a version in that schema. */
+  readonly matched?: readonly number[]
   /** Set on the schema of a derived topic's query, and on the layouts resolved against it: how the writer's schema relates to that one. */
   readonly queried?: 'older' | 'newer'
   /**

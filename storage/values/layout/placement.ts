@@ -44,6 +44,7 @@ class Placer {
   /** The records and unions that enclose the current field. */
   readonly #open = new Set<Group>()
   readonly #empty: ReadonlySet<unknown>
+  readonly #matched: ReadonlySet<unknown>
   /** Leaves that later fields of the open groups need. */
   #reserved = 0
   #fields = 0
@@ -54,6 +55,7 @@ class Placer {
     this.#schema = schema
     this.#zeroOf = zeroOf
     this.#empty = new Set(layout.empty?.map(index => layout.types[index]))
+    this.#matched = new Set(layout.matched?.map(index => layout.types[index]))
   }
 
   placeRoot(parent: FieldNode): Placement {
@@ -214,8 +216,8 @@ class Placer {
   /** Whether a group is BINARY for a reason other than a limit. */
   #staysBinary(parent: FieldNode, name: string, type: LayoutType, group: Group): boolean {
     if (this.#fieldsOf(group).length === 0 || this.#open.has(group)) return true
-    // A query keeps its BINARY columns. So does a table for a record that was empty, because the newer schema has chosen its columns.
-    const isFixed = this.#layout.queried !== undefined || this.#empty.has(group) || this.#open.values().some(open => this.#empty.has(open))
+    // A query keeps the BINARY column of a record. So does a table for one that was empty, because the newer schema has chosen its columns.
+    const isFixed = this.#matched.has(group) || this.#empty.has(group) || this.#open.values().some(open => this.#empty.has(open))
     const has = (form: 'struct' | 'binary'): boolean => this.#schema.hasColumn(parent, name, this.#shape(type, form))
     return isFixed && !has('struct') && has('binary')
   }
