@@ -99,10 +99,10 @@ test('no read stays open while requests wait for connections', { timeout: 20_000
 const retrying = (env, get) =>
   new RetryingStore({ get: () => get().catch(cause => Promise.reject(new StoreError('timeout', 'no answer', { cause }))) }, env)
 
-for (const [traffic, hasAnswers, limitMs] of [
-  ['steady', () => true, 51_000],
-  ['no', () => false, 41_000],
-  ['intermittent', ms => ms % 20_000 > 5000 && ms % 20_000 < 15_000, 41_000],
+for (const { traffic, hasAnswers, limitMs } of [
+  { traffic: 'steady', hasAnswers: () => true, limitMs: 51_000 },
+  { traffic: 'no', hasAnswers: () => false, limitMs: 41_000 },
+  { traffic: 'intermittent', hasAnswers: ms => ms % 20_000 > 5000 && ms % 20_000 < 15_000, limitMs: 41_000 },
 ])
   test(`beside ${traffic} traffic, a read without an answer fails after its four tries`, { timeout: 20_000 }, async t => {
     const { env, get } = await setUp(t, 0, hasAnswers)
