@@ -313,7 +313,7 @@ describe(`a link to Kafka ${kafkaVersion}`, { concurrency: true }, () => {
     const checked = await target.run(`link check --bootstrap 127.0.0.1:${ports.sasl} --command-config sasl.properties --topics .*,absent`)
     assert.equal(checked.code, 1)
     assert.match(checked.out, /unknown without DESCRIBE.*lacks DESCRIBE_CONFIGS.*lacks WRITE.*lacks READ/s)
-    assert.match(checked.out, /lacks DESCRIBE on some groups or all.*no topic absent, or the user/s)
+    assert.match(checked.out, /lacks DESCRIBE on some groups or all.*no topic absent, or the link's user/s)
     await allow(may.DESCRIBE_CONFIGS, /lacks READ on the topic secret/)
     await allow(may.READ, null)
     await target.equals(source, 'secret')
