@@ -105,7 +105,7 @@ const noMember: Omit<Cause, 'cure'> = {
   },
 }
 
-/** By the name of the group. */
+/** By the name of the group. The scene is also played on the last release, so each pattern must match its texts too. */
 const causes: Readonly<Record<string, Cause>> = {
   stopped: {
     ...noMember,
@@ -148,7 +148,7 @@ const causes: Readonly<Record<string, Cause>> = {
     },
     async cure(story, text) {
       const listed = await story.run(found(text, /bayou transactions list/))
-      const id = found(listed, new RegExp(`^(\\S+) .* ${found(text, /cannot make progress on topic (\w+)/)}$`, 'm'))
+      const id = found(listed, new RegExp(`^(\\S+) .* ${found(text, /(\w+)\. Find the transaction/)}$`, 'm'))
       assert.deepEqual([...story.read], ['first'])
       await story.run(`${found(text, /bayou transactions abort/)} ${id}`)
       await story.reads('last')
@@ -163,7 +163,10 @@ const causes: Readonly<Record<string, Cause>> = {
     },
     async cure(story, text) {
       const { tools, brokers } = story.deployment
-      assert.match(await story.run(found(text, /bayou groups describe GROUP/)), /waiting for offset commits[^]*In kafkajs.*once per batch/)
+      assert.match(
+        await story.run(found(text, /bayou groups describe GROUP/)),
+        /waiting for offset commits[^]*In kafkajs, commit once .*batch/,
+      )
       // An admin client sends the same request as kafka-configs.sh, and needs no JVM.
       const args = [brokers.bootstrap, found(text, /--group (\w+)/), found(text, /--add-config (\S+=\w+)/)]
       await story.run([tools.python, join(import.meta.dirname, 'clients/set_group_config.py'), ...args].join(' '))
