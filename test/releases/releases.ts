@@ -22,6 +22,7 @@ export const releases: readonly Release[] = [
   { commit: '993f0877', format: 6 },
   { commit: '3b774a54', format: 6 },
   { commit: '139af8cf', format: 6 },
+  { commit: '5bc55c58', format: 6 },
 ]
 
 export const lastRelease: Release = releases.at(-1)!
