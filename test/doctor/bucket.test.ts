@@ -54,7 +54,7 @@ test('without the permission to read rules, the header of an object names the ru
   const { mock, store, found } = await open(t)
   let headers: Record<string, string> = { 'x-amz-expiration': 'expiry-date="Sun, 01 Feb 2026 00:00:00 GMT", rule-id="tidy"' }
   mock.rule = ({ query, path }) =>
-    query.has('lifecycle') ? s3Error(403, 'AccessDenied') : path.includes('/topics/') ? [200, '', headers] : undefined
+    query.has('lifecycle') ? s3Error(403, 'AccessDenied') : path.includes('/topics/') ? [200, '', { etag: '"1"', ...headers }] : undefined
   await store.put('topics/a/file', [])
   for (let i = 0; i < 2; i++) assert.match(await found(), /^store.expiry error: .*"tidy" deletes objects under \S+\/topics\/ by 2026-02-01/)
   headers = {}
@@ -110,14 +110,17 @@ test('a clock that differs from that of the store is a warning, and the end of a
     [0, /^$/],
   ] as const) {
     const headers = { date: new Date(Date.now() + hours * 3_600_000).toUTCString() }
-    mock.rule = ({ method }) => (method === 'PUT' ? [200, '', headers] : undefined)
+    mock.rule = ({ method }) => (method === 'PUT' ? [200, '', { etag: '"1"', ...headers }] : undefined)
     await store.put('a', [])
     assert.match(await found(), expected)
   }
-  mock.rule = () => [502]
-  await assert.rejects(store.get('a'))
-  assert.equal(store.signs.recoveries, 0)
-  mock.rule = () => undefined
-  await store.get('a')
-  assert.equal(store.signs.recoveries, 1)
+  // The 200 is that of a frozen MinIO that restarts, and the 500 that of nginx after a failed health check.
+  for (const [before, status] of [502, 500, 499, 200].entries()) {
+    mock.rule = () => [status]
+    await assert.rejects(store.get('a'))
+    assert.equal(store.signs.recoveries, before)
+    mock.rule = () => undefined
+    await store.get('a')
+    assert.equal(store.signs.recoveries, before + 1, `after ${status}`)
+  }
 })

@@ -80,6 +80,42 @@ for (const [name, [start, scheme, variablesOf]] of Object.entries(services)) {
   })
 }
 
+for (const [name, [start, scheme, variablesOf]] of Object.entries(services)) {
+  test(`${name}: a success without its documented proof counts for nothing, even as the first answer and with a request id`, async t => {
+    const mock = await start()
+    t.after(() => mock.close())
+    const store = await open(t, scheme, variablesOf(mock.endpoint), mock.endpoint)
+    const id = await store.multipart('large', { kind: 'begin' })
+    const writes = {
+      put: () => store.put('a', body),
+      create: () => store.putIfAbsent('b', body).then(outcome => (outcome.kind === 'unknown' ? Promise.reject(outcome.cause) : outcome)),
+      part: () => store.multipart('large', { kind: 'part', id, index: 0, body }),
+      complete: () => store.multipart('large', { kind: 'complete', id, tags: ['tag'] }),
+      abort: () => store.multipart('large', { kind: 'abort', id }),
+      delete: () => store.delete(['b']),
+      // Azure has no request for the beginning.
+      ...(scheme !== 'az' && { begin: () => store.multipart('other', { kind: 'begin' }) }),
+    }
+    const reads = {
+      get: () => store.get('a'),
+      range: () => store.getRange('a', 0, 4),
+      head: () => store.head('a'),
+      list: () => store.list(''),
+    }
+    for (const status of [200, 201]) {
+      for (const content of ['', '<CompleteMultipartUploadResult/>', '{"name":"p/a"}']) {
+        mock.rule = () => [status, content, { 'x-amz-request-id': '1', etag: '' }]
+        for (const [method, call] of Object.entries({ ...writes, ...reads }))
+          await assert.rejects(call(), { kind: 'unavailable' }, `${method}: ${status} ${content}`)
+      }
+    }
+    mock.rule = () => undefined
+    await store.put('empty', [])
+    assert.deepEqual([(await store.get('empty')).length, (await store.head('empty')).bytes], [0, 0])
+    assert.deepEqual(await store.list('none/'), [])
+  })
+}
+
 test('a static file of a proxy is no object of a store that sends request ids', async t => {
   const mock = await startS3Mock()
   t.after(() => mock.close())
@@ -126,7 +162,7 @@ test('a body that a proxy has cut off is no object', async t => {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.after(() => server.close())
   const store = await open(t, 's3', {}, `http://127.0.0.1:${server.address().port}`)
-  const head = 'x-amz-request-id: 1\r\nconnection: close'
+  const head = 'x-amz-request-id: 1\r\netag: "1"\r\nconnection: close'
   for (reply of [
     `200 OK\r\n${head}\r\n\r\nhal`,
     `200 OK\r\n${head}\r\ntransfer-encoding: chunked\r\n\r\n3\r\nhal\r\n`,

@@ -191,7 +191,7 @@ test('in a bucket with versions, a listing begins after the dead keys, and lists
   for (const key of ['a', 'b', 'c']) await store.put(key, [])
   const listed = async (): Promise<string> => (await store.list('', { deletedUpTo: async () => 'a' })).map(({ key }) => key).join('')
   assert.equal(await listed(), 'abc')
-  mock.rule = ({ method }) => (method === 'PUT' ? [200, '', { 'x-amz-version-id': 'v' }] : undefined)
+  mock.rule = ({ method }) => (method === 'PUT' ? [200, '', { etag: '"1"', 'x-amz-version-id': 'v' }] : undefined)
   await store.put('a', [])
   assert.equal(await listed(), 'bc')
 

@@ -1,6 +1,7 @@
 /** Containers of Azure Blob Storage. Each object is a block blob. */
 import { unescape } from 'node:querystring'
 import { atOnce } from '../../tasks/at-once.ts'
+import { proven, provenObject } from '../bucket/answers.ts'
 import { BucketClient, encodePath, kindOfStatus, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Sending } from '../bucket/bucket-client.ts'
 import { responseError } from '../bucket/bucket-errors.ts'
@@ -20,6 +21,8 @@ import type { Account } from './account.ts'
 import { authenticationOf } from './authentication.ts'
 
 const DELETES_AT_ONCE = 16
+/** An uncommitted block has no ETag. Put Block answers with one of its checksums, and says whether the stored block is encrypted. */
+const BLOCK_PROOFS = ['x-ms-content-crc64', 'content-md5', 'x-ms-request-server-encrypted']
 
 const kindByCode: ReadonlyMap<string, StoreErrorKind> = new Map([
   ['ServerBusy', 'throttled'],
@@ -66,17 +69,17 @@ class AzureService implements BucketService {
     this.#authentication = authentication
   }
 
-  get(name: string, sending: Sending): Promise<HttpResponse> {
-    return this.#send({ ...sending, method: 'GET', path: this.#path + encodePath(name) })
+  async get(name: string, sending: Sending): Promise<HttpResponse> {
+    return provenObject(await this.#send({ ...sending, method: 'GET', path: this.#path + encodePath(name) }), sending.doing)
   }
 
-  head(name: string, sending: Sending): Promise<HttpResponse> {
-    return this.#send({ ...sending, method: 'HEAD', path: this.#path + encodePath(name) })
+  async head(name: string, sending: Sending): Promise<HttpResponse> {
+    return provenObject(await this.#send({ ...sending, method: 'HEAD', path: this.#path + encodePath(name) }), sending.doing)
   }
 
-  put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
+  async put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
     const headers = { 'x-ms-blob-type': 'BlockBlob', ...(ifAbsent && { 'if-none-match': '*' }) }
-    return this.#send({ ...sending, method: 'PUT', path: this.#path + encodePath(name), headers })
+    return proven(await this.#send({ ...sending, method: 'PUT', path: this.#path + encodePath(name), headers }), sending.doing)
   }
 
   /** The parts are uncommitted blocks of the blob, so an upload needs no id. */
@@ -89,14 +92,14 @@ class AzureService implements BucketService {
       else if (!this.isTaken(response)) throw errorOf(response)
       return ''
     }
-    const put = async (request: Partial<BucketRequest>): Promise<void> => {
+    const put = async (request: Partial<BucketRequest>, proofs?: readonly string[]): Promise<void> => {
       const response = await this.#send({ ...sending, ...request, method: 'PUT', path: this.#path + encodePath(name) })
-      if (response.status !== 201) throw errorOf(response)
+      if (proven(response, sending.doing, proofs).status !== 201) throw errorOf(response)
     }
     if (step.kind === 'part') {
       // The ids of a blob's blocks must have one length.
       const blockid = btoa(String(step.index).padStart(6, '0'))
-      await put({ query: { comp: 'block', blockid } })
+      await put({ query: { comp: 'block', blockid } }, BLOCK_PROOFS)
       return blockid
     }
     const blocks = step.tags.map(id => `<Latest>${id}</Latest>`).join('')

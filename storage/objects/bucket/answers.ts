@@ -1,16 +1,15 @@
 /**
  * Tells the answers of a store from those of a proxy in front of it, such as the 404 of an ingress without a route, a redirect, or a
- * sign-in page with status 200. Such an answer says nothing about the object, so it counts as an outage (ADR 163).
+ * sign-in page with status 200, and from a success that the store has sent without doing anything. Such an answer says nothing about the
+ * object, so it counts as an outage (ADR 163).
  */
 import type { Clock } from '../../env.ts'
 import { SingleFlight } from '../../tasks/single-flight.ts'
 import type { HttpResponse } from '../http/http-response.ts'
-import { ForeignAnswerError } from './bucket-errors.ts'
+import { ForeignAnswerError, UnprovenAnswerError } from './bucket-errors.ts'
 
 /** Headers that only S3, Azure Blob or GCS sends. R2 has none of them. */
 const SERVICE_HEADERS = ['x-amz-request-id', 'x-ms-request-id', 'x-guploader-uploadid', 'x-goog-generation']
-/** Other headers that show an answer to be about an object, the weaker evidence first. */
-const EVIDENCE = ['last-modified', 'etag']
 /** For this long, the proof holds that a proxy hides the headers of the service. */
 const HIDDEN_MS = 60_000
 
@@ -24,22 +23,36 @@ export function assertFromStore(response: HttpResponse, doing: string, isService
   if (!isOwn) throw new ForeignAnswerError(doing, status)
 }
 
+/**
+ * Returns the response, unless it is a success in which none of these headers has a value. A status and a request id prove nothing: a
+ * frozen MinIO that restarts answers the waiting requests with both, and executes none. Throws UnprovenAnswerError.
+ */
+export function proven(response: HttpResponse, doing: string, headers: readonly string[] = ['etag']): HttpResponse {
+  if (response.status < 300 && !headers.some(name => response.header(name)))
+    throw new UnprovenAnswerError(doing, response.status, `the header ${headers.join(' or ')}`)
+  return response
+}
+
+/** Like `proven`, for a read. A gateway to a file system has no ETag for a file that was not written through it. */
+export function provenObject(response: HttpResponse, doing: string): HttpResponse {
+  return proven(response, doing, hasAny(response, SERVICE_HEADERS) ? ['etag', 'last-modified', 'x-goog-generation'] : ['etag'])
+}
+
 /** Whether a status has the same meaning from a proxy as from the store: try again, or send less. */
 function concludesNothing(status: number): boolean {
   return status === 408 || status === 413 || status === 429 || (status >= 500 && status !== 501 && status !== 507)
 }
 
 /**
- * Checks the successful answers about objects, which have no document that would show their origin. Stores differ in their headers, so
- * each kind of request needs evidence as strong as that of its first answer. The headers of the service may be missing while they are also
- * missing from the store's error documents, since a proxy can begin to hide them.
+ * Checks the origin of successful answers about objects, because a proxy's own files have ETags too. Each kind of request needs a header
+ * of the service if its first answer had one. It may be missing while it is also missing from the store's error documents, since a proxy
+ * can begin to hide it.
  */
 export class ObjectAnswers {
   readonly #clock: Clock
   readonly #readMissing: () => Promise<HttpResponse>
   readonly #flight = new SingleFlight()
-  /** `evidence` is an index of `EVIDENCE`. */
-  readonly #first = new Map<string, { readonly isMarked: boolean; readonly evidence: number }>()
+  readonly #wasMarked = new Map<string, boolean>()
   #hiddenUntilMs = -Infinity
 
   /** `readMissing` gets an object that does not exist, and passes the answer through `assertFromStore`. */
@@ -51,13 +64,12 @@ export class ObjectAnswers {
   /** Throws ForeignAnswerError, or the StoreError of `readMissing`. */
   async check(kind: 'get' | 'head' | 'put', response: HttpResponse, doing: string): Promise<void> {
     const isMarked = hasAny(response, SERVICE_HEADERS)
-    const evidence = EVIDENCE.findLastIndex(name => response.header(name) !== undefined)
-    const first = this.#first.get(kind) ?? { isMarked, evidence }
+    const wasMarked = this.#wasMarked.get(kind) ?? isMarked
     // A body that ends with its connection cannot be told from one that was cut off.
     const mayBeCut = kind === 'get' && !hasAny(response, ['content-length', 'transfer-encoding'])
-    const isOwn = isMarked || (evidence >= first.evidence && (!first.isMarked || (await this.#areMarksHidden())))
+    const isOwn = isMarked || !wasMarked || (await this.#areMarksHidden())
     if (!isOwn || mayBeCut || !hasItsRange(response)) throw new ForeignAnswerError(doing, response.status)
-    this.#first.set(kind, first)
+    this.#wasMarked.set(kind, wasMarked)
   }
 
   async #areMarksHidden(): Promise<boolean> {

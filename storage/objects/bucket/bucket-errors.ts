@@ -17,6 +17,16 @@ export class ForeignAnswerError extends StoreError {
   }
 }
 
+/** A success lacks the proof that the API of the store documents for it. */
+export class UnprovenAnswerError extends StoreError {
+  constructor(doing: string, status: number, proof: string) {
+    super(
+      'unavailable',
+      `${doing}: status ${status}, but without ${proof}; the store is restarting, or a proxy has changed or replaced its answer`,
+    )
+  }
+}
+
 /** The listing with which a bucket is opened has failed. */
 export class OpenError extends StoreError {
   readonly endpoint: string

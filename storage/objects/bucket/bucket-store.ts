@@ -36,7 +36,10 @@ export interface LifeCycleAction {
   readonly storageClass?: string
 }
 
-/** The requests of one service. Names are those in the bucket, with the prefix of the store. Methods throw only StoreErrors. */
+/**
+ * The requests of one service. Names are those in the bucket, with the prefix of the store. Methods throw only StoreErrors, also for a
+ * success without the proof that the service documents for it (`answers.ts`).
+ */
 export interface BucketService {
   /** `sending` may have the header `range`. */
   get(name: string, sending: Sending): Promise<HttpResponse>

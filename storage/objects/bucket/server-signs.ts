@@ -1,6 +1,7 @@
 /** What the responses to ordinary requests tell about the server of a bucket. It costs no request and needs no permission. */
 import type { Clock } from '../../env.ts'
 import type { HttpResponse } from '../http/http-response.ts'
+import { isInterruption } from './bucket-client.ts'
 
 /** From the header `x-amz-expiration`: a life-cycle rule will delete this object. */
 export interface AnnouncedExpiry {
@@ -31,6 +32,11 @@ export function isCephRequestId(id: string | undefined): boolean {
 /** A proxy such as nginx replaces the header `Server`. MinIO's host id is a SHA-256 in hex, whereas that of AWS is in base64. */
 function isFromMinio(response: HttpResponse): boolean {
   return response.header('server') === 'MinIO' || /^[0-9a-f]{64}$/.test(response.header('x-amz-id-2') ?? '')
+}
+
+/** nginx answers 500 if the health check of its `auth_request` fails. 501 and 507 are refusals of a server that works. */
+function isOutage(status: number): boolean {
+  return isInterruption(status) && status !== 501 && status !== 507
 }
 
 export class ServerSigns {
@@ -73,7 +79,7 @@ export class ServerSigns {
       if (signal?.aborted !== true) this.#isDown = true
       throw error
     }
-    if (response.status >= 502 && response.status <= 504) this.#isDown = true
+    if (isOutage(response.status)) this.#isDown = true
     else if (this.#isDown) {
       this.#isDown = false
       this.recoveries++

@@ -3,7 +3,7 @@ import type { HttpResponse } from '../http/http-response.ts'
 import { StoreError } from '../object-store.ts'
 import type { MultipartStep } from '../object-store.ts'
 import type { BucketRequest, Sending } from './bucket-client.ts'
-import { ForeignAnswerError } from './bucket-errors.ts'
+import { UnprovenAnswerError } from './bucket-errors.ts'
 import { documentOf, escapeXml, rootOf, textOf } from './xml.ts'
 
 /** Sends one step, and returns what `ObjectStore.multipart` does. Throws StoreError. */
@@ -19,11 +19,12 @@ export async function xmlMultipart(
   if (response.status !== 200) throw errorOf(response)
   if (step.kind === 'complete') {
     // S3 sends the status before it joins the parts, and then reports a failure in the body.
-    if (rootOf(xml) === 'CompleteMultipartUploadResult') return ''
+    // Some releases of Ceph leave the ETag empty.
+    if (rootOf(xml) === 'CompleteMultipartUploadResult' && textOf(xml, 'ETag') !== null) return ''
     throw new StoreError('unavailable', `${sending.doing}: ${textOf(xml, 'Code') ?? 'the response is incomplete'}`)
   }
   const result = step.kind === 'begin' ? textOf(xml, 'UploadId') : response.header('etag')
-  if (!result) throw new ForeignAnswerError(sending.doing, response.status)
+  if (!result) throw new UnprovenAnswerError(sending.doing, response.status, step.kind === 'begin' ? 'an upload id' : 'the header etag')
   return result
 }
 

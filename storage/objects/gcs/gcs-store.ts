@@ -1,8 +1,9 @@
 /** Buckets of Google Cloud Storage, through its JSON API. `ifGenerationMatch=0` makes a write conditional. */
 import { atOnce } from '../../tasks/at-once.ts'
+import { provenObject } from '../bucket/answers.ts'
 import { BucketClient, encodeName, encodePath, encodeQuery, kindOfStatus, parseEndpoint, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Sending } from '../bucket/bucket-client.ts'
-import { ForeignAnswerError, responseError } from '../bucket/bucket-errors.ts'
+import { UnprovenAnswerError, responseError } from '../bucket/bucket-errors.ts'
 import { openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
@@ -59,8 +60,9 @@ class GcsService implements BucketService {
     this.#authentication = authentication
   }
 
-  get(name: string, sending: Sending): Promise<HttpResponse> {
-    return this.#send({ ...sending, method: 'GET', path: `/download${this.#objects}/${encodeName(name)}`, query: { alt: 'media' } })
+  async get(name: string, sending: Sending): Promise<HttpResponse> {
+    const path = `/download${this.#objects}/${encodeName(name)}`
+    return provenObject(await this.#send({ ...sending, method: 'GET', path, query: { alt: 'media' } }), sending.doing)
   }
 
   head(name: string, sending: Sending): Promise<HttpResponse> {
@@ -73,10 +75,11 @@ class GcsService implements BucketService {
   }
 
   async put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
-    const query = { uploadType: 'media', name, fields: 'name', ifGenerationMatch: ifAbsent ? '0' : undefined }
+    const query = { uploadType: 'media', name, fields: 'generation', ifGenerationMatch: ifAbsent ? '0' : undefined }
     const headers = { 'content-type': 'application/octet-stream' }
     const response = await this.#send({ ...sending, method: 'POST', path: `/upload${this.#objects}`, query, headers })
-    if (response.status < 300 && jsonOf(response)['name'] === undefined) throw new ForeignAnswerError(sending.doing, response.status)
+    if (response.status < 300 && !jsonOf(response)['generation'])
+      throw new UnprovenAnswerError(sending.doing, response.status, 'a generation')
     return response
   }
 

@@ -5,16 +5,17 @@
 import { getFips } from 'node:crypto'
 import { atOnce } from '../../tasks/at-once.ts'
 import type { Clock } from '../../env.ts'
+import { proven, provenObject } from '../bucket/answers.ts'
 import { BucketClient, encodePath, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Query, Sending } from '../bucket/bucket-client.ts'
-import { responseError } from '../bucket/bucket-errors.ts'
+import { UnprovenAnswerError, responseError } from '../bucket/bucket-errors.ts'
 import { metaOfHeaders, openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
 import { collectPages, walkFolders } from '../bucket/listing.ts'
 import type { Listing, Page } from '../bucket/listing.ts'
 import type { ObjectVersion, VersionService } from '../bucket/versions.ts'
-import { elementsOf, escapeXml, hasErrorDocument, textOf, wholeDocumentOf } from '../bucket/xml.ts'
+import { elementsOf, escapeXml, hasErrorDocument, rootOf, textOf, wholeDocumentOf } from '../bucket/xml.ts'
 import { xmlMultipart } from '../bucket/xml-multipart.ts'
 import { SUGGESTED_DAYS } from '../deletion-rules.ts'
 import type { BucketRules, VersionLock } from '../deletion-rules.ts'
@@ -103,15 +104,15 @@ class S3Service implements BucketService {
       : identity
   }
 
-  get(name: string, sending: Sending): Promise<HttpResponse> {
-    return this.#send({ ...sending, method: 'GET', path: this.#pathOf(name) })
+  async get(name: string, sending: Sending): Promise<HttpResponse> {
+    return provenObject(await this.#send({ ...sending, method: 'GET', path: this.#pathOf(name) }), sending.doing)
   }
 
   async head(name: string, sending: Sending): Promise<HttpResponse> {
     const response = await this.#send({ ...sending, method: 'HEAD', path: this.#pathOf(name) })
     const mayHaveExpired = response.status === 400 && (await this.#authentication.credentials.get()).sessionToken !== undefined
     if (mayHaveExpired) throw new StoreError('unavailable', this.errorOf(response, sending.doing).message)
-    return response
+    return provenObject(response, sending.doing)
   }
 
   put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
@@ -125,7 +126,7 @@ class S3Service implements BucketService {
     const headers = { ...this.#putHeaders, ...checksum, ...condition }
     const response = await this.#send({ ...sending, method: 'PUT', path: this.#pathOf(name), headers })
     const demanded = kind === null ? demandedChecksum(response) : null
-    if (demanded === null) return response
+    if (demanded === null) return proven(response, sending.doing)
     this.#checksum = demanded
     return await this.#put(name, sending, condition)
   }
@@ -242,7 +243,8 @@ class S3Service implements BucketService {
     // Servers from before 2025 take only MD5 here.
     const checksum = await checksumHeaders(this.#isDirectoryBucket || getFips() === 1 ? 'crc32' : 'md5', body, this.#clock)
     const headers = { 'content-type': 'application/xml', ...checksum }
-    for (const failure of elementsOf(await this.#ask({ doing, method: 'POST', query: { delete: '' }, headers, body }), 'Error')) {
+    const xml = await this.#ask({ doing, method: 'POST', query: { delete: '' }, headers, body })
+    for (const failure of elementsOf(xml, 'Error')) {
       const code = textOf(failure, 'Code') ?? ''
       // MinIO answers InvalidRequest for a version under Object Lock.
       if (code !== 'NoSuchKey' && code !== 'NoSuchVersion')
@@ -251,6 +253,7 @@ class S3Service implements BucketService {
           `${doing}: ${textOf(failure, 'Key') ?? ''} ${code} ${textOf(failure, 'Message') ?? ''}`,
         )
     }
+    if (rootOf(xml) !== 'DeleteResult') throw new UnprovenAnswerError(doing, 200, 'a DeleteResult')
   }
 
   /** A session lasts five minutes. */

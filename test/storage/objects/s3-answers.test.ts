@@ -30,7 +30,7 @@ const server = createServer((request, response) => {
   request.on('end', () => {
     const body = Buffer.concat(chunks)
     requests.push({ method: request.method ?? '', url: request.url ?? '', headers: request.headers, body })
-    answer(request, response, body)
+    answer(request, response.setHeader('etag', '"1"'), body)
   })
 })
 server.on('connection', socket => sockets.add(socket))

@@ -50,6 +50,7 @@ async function open(t: TestContext, refusal: (token: unknown) => readonly [numbe
   const endpoint = await serve(t, ({ headers, method }, response) => {
     const refused = refusal(headers['x-amz-security-token'])
     if (refused !== null) return response.writeHead(refused[0]).end(`<Error><Code>${refused[1]}</Code></Error>`)
+    response.setHeader('etag', '"1"')
     response.end(method === 'POST' ? '<DeleteResult/>' : '<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>')
   })
   const store = await openStore('s3://bucket/p', env, { s3: { endpoint, region: 'us-east-1' } })

@@ -48,20 +48,20 @@ export function startAzureMock({ isHierarchical = false } = {}): Promise<MockSer
       if (query.get('restype') === 'container' && query.get('comp') === 'list') return list(call)
       if (query.get('comp') === 'block') {
         uncommitted.set(name, (uncommitted.get(name) ?? new Map()).set(query.get('blockid'), body))
-        return [201]
+        return [201, '', { 'x-ms-request-server-encrypted': 'true' }]
       }
       if (query.get('comp') === 'blocklist') {
         const blocks = Array.from(String(body).matchAll(/<Latest>(.*?)<\/Latest>/g), ([, id]) => uncommitted.get(name)?.get(id!))
         if (!blocks.every(block => block !== undefined)) return azureError(400, 'InvalidBlockList')
         objects.set(name, { body: Buffer.concat(blocks), at: new Date() })
-        return [201]
+        return [201, '', { etag: '"0x1"' }]
       }
       if (method === 'PUT') {
         if (headers['x-ms-blob-type'] !== 'BlockBlob') return azureError(400, 'MissingRequiredHeader')
         if (headers['if-none-match'] === '*' && objects.has(name)) return azureError(409, 'BlobAlreadyExists')
         uncommitted.delete(name)
         objects.set(name, { body, at: new Date() })
-        return [201]
+        return [201, '', { etag: '"0x1"' }]
       }
       if (!objects.has(name)) return azureError(404, 'BlobNotFound')
       return method === 'DELETE' ? (objects.delete(name), [202]) : contentOf(objects.get(name)!, call)

@@ -22,7 +22,7 @@ export function startGcsMock(): Promise<MockServer> {
       if (method !== 'POST' || query.get('uploadType') !== 'media') return gcsError(400, 'Invalid upload request')
       if (query.get('ifGenerationMatch') === '0' && objects.has(name)) return gcsError(412, 'A pre-condition did not hold.')
       objects.set(name, { body, at: new Date() })
-      return [200, JSON.stringify({ name })]
+      return [200, JSON.stringify({ name, generation: '1' }, query.get('fields')?.split(','))]
     }
     if (encoded === undefined) {
       const names = [...objects.keys()].filter(

@@ -71,7 +71,7 @@ export async function serve(
 /** The reply to a GET or HEAD of an object. */
 export function contentOf({ body, at }: StoredObject, { headers }: Call): Reply {
   const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? '') ?? []
-  const meta = { 'last-modified': at.toUTCString() }
+  const meta = { 'last-modified': at.toUTCString(), etag: `"${body.length}"` }
   if (first === undefined) return [200, body, meta]
   const part = body.subarray(Number(first), Number(last) + 1)
   return part.length === 0

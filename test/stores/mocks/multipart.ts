@@ -25,6 +25,6 @@ export function multipartUploads(objects: Map<string, StoredObject>): (key: stri
     if (named.some(([, , tag], at) => tag !== tagOf(chosen[at]!))) return failure(400, 'InvalidPart')
     if (chosen.slice(0, -1).some(({ length }) => length < 5 * 1024 * 1024)) return failure(400, 'EntityTooSmall')
     objects.set(key, { body: Buffer.concat(chosen), at: new Date() })
-    return [200, '<?xml version="1.0"?>\n  <CompleteMultipartUploadResult></CompleteMultipartUploadResult>']
+    return [200, '<?xml version="1.0"?>\n  <CompleteMultipartUploadResult><ETag>"1-1"</ETag></CompleteMultipartUploadResult>']
   }
 }
