@@ -24,7 +24,7 @@ export async function createBucket(endpoint: string, ended: () => string | null,
     for (const untilMs = clock.monotonic() + withinMs; ; await clock.sleep(50)) {
       if (ended() !== null) throw new Error(`the server ended at once:\n${ended()}`)
       // 200: created; 409: it was there. A server that is still starting answers 503 or refuses the connection.
-      const signed = signer.sign({ method: 'PUT', path: `/${bucket}` }, credentials)
+      const signed = await signer.sign({ method: 'PUT', path: `/${bucket}` }, credentials)
       const response = await pool.request({ method: 'PUT', ...signed, body: [] }).catch(() => null)
       if (response?.status === 200 || response?.status === 409) return
       if (clock.monotonic() > untilMs) throw new Error(`the server at ${endpoint} did not get ready (last status ${response?.status})`)

@@ -1,6 +1,7 @@
 /** Links whose credentials are issued by a service: OAUTHBEARER with a real provider, and the IAM of Amazon MSK with a mock of its broker. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { createServer as createHttpsServer } from 'node:https'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
@@ -18,7 +19,7 @@ import { realEnv } from '../../src/runtime/real-env.ts'
 import { clientSecret, startProvider } from '../sign-on/provider.ts'
 import { Sha256 } from '../stores/mocks/s3.ts'
 import { startTestBroker } from '../support/broker.ts'
-import { folderWith } from '../support/certificates.ts'
+import { createAuthority, folderWith } from '../support/certificates.ts'
 import { serveFrames } from './mock-source.ts'
 
 async function sourceWith(t: TestContext, bootstrap: string, lines: readonly string[], environment = {}): Promise<Source> {
@@ -109,6 +110,28 @@ test('OAUTHBEARER gets tokens with the names of each client, and a busy connecti
     while (provider.state.events.length < 4) await Promise.all([connection.send(Metadata, 4, { topics: [] }), realEnv.clock.sleep(20)])
   }
   await Promise.all([keepBusy(), keepBusy()])
+})
+
+test("OAUTHBEARER trusts the link's own authority, and sends the secret as it is written", async t => {
+  const authority = await createAuthority()
+  const server = createHttpsServer(await authority.issue([{ shortName: 'CN', value: 'provider' }]), (request, response) => {
+    const isKnown = request.headers.authorization === `Basic ${btoa('alice:a+b/c')}`
+    response.writeHead(isKnown ? 200 : 401).end(isKnown ? '{"access_token":"a.b.c"}' : '')
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => void server.close())
+  const folder = await folderWith(t, { 'ca.pem': authority.cert })
+  const address = await mockBroker(t, 'OAUTHBEARER', async message => (message.includes('Bearer a.b.c') ? '' : null))
+  const ask = async (options: string) => {
+    const source = await sourceWith(t, address, [
+      'sasl.mechanism=OAUTHBEARER',
+      `sasl.oauthbearer.token.endpoint.url=https://127.0.0.1:${(server.address() as AddressInfo).port}/token`,
+      `sasl.jaas.config=x.Y required clientId="alice" clientSecret="a+b/c" ${options};`,
+    ])
+    return await source.metadata([])
+  }
+  assert.equal((await ask(`ssl.truststore.location="${folder}/ca.pem"`)).clusterId, 'mock')
+  await assert.rejects(ask(''), /does not answer: .*certificate/)
 })
 
 test('OAUTHBEARER sends its extensions, and names a token that is refused', async t => {

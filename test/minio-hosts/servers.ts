@@ -46,10 +46,10 @@ export class Host {
     await once(this.process, 'exit')
   }
 
-  request(method: 'GET' | 'PUT', path: string, query?: Record<string, string>): Promise<Response> {
+  async request(method: 'GET' | 'PUT', path: string, query?: Record<string, string>): Promise<Response> {
     const signer = new S3Signer({ host: this.address, region: 'us-east-1', service: 's3', clock: realEnv.clock })
-    const signed = signer.sign({ method, path, query }, credentials)
-    return fetch(`http://${this.address}${signed.path}`, { method, headers: signed.headers, signal: AbortSignal.timeout(10_000) })
+    const signed = await signer.sign({ method, path, query }, credentials)
+    return await fetch(`http://${this.address}${signed.path}`, { method, headers: signed.headers, signal: AbortSignal.timeout(10_000) })
   }
 }
 

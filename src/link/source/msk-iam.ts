@@ -1,8 +1,5 @@
 /** The SASL mechanism AWS_MSK_IAM of Amazon MSK: one message with the fields of a presigned URL (Signature Version 4). */
-import { createHmac, hash } from 'node:crypto'
-import { encodeQuery } from '../../../storage/objects/bucket/bucket-client.ts'
 import type { S3Credentials as AwsKeys } from '../../../storage/objects/s3/credentials.ts'
-import { signingKey, signingTime } from '../../../storage/objects/s3/signer.ts'
 import { ISSUE_MS } from './issued-credentials.ts'
 import type { Issuer } from './issued-credentials.ts'
 import { jaasOptions } from './properties-file.ts'
@@ -41,22 +38,12 @@ export function iamClientOf(property: Property, environment: Environment): IamCl
 }
 
 /** `host` is the name of the broker, without its port. */
-export function iamMessage(host: string, region: string, keys: AwsKeys, nowMs: number): string {
-  const at = signingTime(nowMs)
-  const scope = `${at.slice(0, 8)}/${region}/kafka-cluster/aws4_request`
-  const query = {
-    Action: 'kafka-cluster:Connect',
-    'X-Amz-Algorithm': 'AWS4-HMAC-SHA256',
-    'X-Amz-Credential': `${keys.accessKeyId}/${scope}`,
-    'X-Amz-Date': at,
-    'X-Amz-Expires': '900',
-    ...(keys.sessionToken !== undefined && { 'X-Amz-Security-Token': keys.sessionToken }),
-    'X-Amz-SignedHeaders': 'host',
-  }
-  const canonical = `GET\n/\n${encodeQuery(query)}\nhost:${host}\n\nhost\n${hash('sha256', '')}`
-  const signature = createHmac('sha256', signingKey(scope, keys.secretAccessKey))
-    .update(`AWS4-HMAC-SHA256\n${at}\n${scope}\n${hash('sha256', canonical)}`)
-    .digest('hex')
+export async function iamMessage(host: string, region: string, keys: AwsKeys, nowMs: number): Promise<string> {
+  const { signatureOf } = await import('../../../storage/objects/s3/signer.ts')
+  const { query = {} } = await signatureOf('kafka-cluster', region, keys).presign(
+    { method: 'GET', protocol: 'kafka:', hostname: host, path: '/', headers: { host }, query: { Action: 'kafka-cluster:Connect' } },
+    { signingDate: new Date(nowMs), expiresIn: 900 },
+  )
   const fields = Object.entries(query).map(([name, value]) => [name.toLowerCase(), value] as const)
-  return JSON.stringify({ version: '2020_10_22', host, 'user-agent': 'bayou', ...Object.fromEntries(fields), 'x-amz-signature': signature })
+  return JSON.stringify({ version: '2020_10_22', host, 'user-agent': 'bayou', ...Object.fromEntries(fields) })
 }

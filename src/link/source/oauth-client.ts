@@ -1,7 +1,4 @@
 /** Gets access tokens by the client credentials grant (RFC 6749, section 4.4), or from a file that another program renews. */
-import { request as plainRequest } from 'node:http'
-import type { IncomingMessage } from 'node:http'
-import { request as secureRequest } from 'node:https'
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
@@ -88,7 +85,7 @@ export function tokenIssuer({ url: text, clientId, clientSecret, fields, tls }: 
   }
   const endpoint = `the token endpoint ${url.origin}${url.pathname}`
   const issue = async (clock: Clock): Promise<Token> => {
-    const { status, body } = await post(url, { headers, ...tls }, form.toString(), clock).catch((cause: Error) => {
+    const { status, body } = await post(url, headers, form.toString(), tls).catch((cause: Error) => {
       throw new Error(`${endpoint} does not answer: ${cause.message}`, { cause })
     })
     const answer = tokenAnswer.safeParse(body).data
@@ -108,16 +105,10 @@ function tokenIn(path: string, clock: Clock): Token {
 }
 
 /** Follows no redirect. `body` is undefined if it is not JSON. */
-async function post(url: URL, options: object, form: string, clock: Clock): Promise<{ status: number; body: unknown }> {
-  const request = (url.protocol === 'https:' ? secureRequest : plainRequest)(url, { ...options, method: 'POST', agent: false })
-  const timer = clock.schedule(ISSUE_MS, () => request.destroy(new Error(`no response within ${ISSUE_MS} ms`)))
-  try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => request.on('response', resolve).on('error', reject).end(form))
-    let text = ''
-    for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>)
-      if ((text += chunk).length > FILE_BYTES_MAX) throw new Error('the response has more than 1 MiB')
-    return { status: response.statusCode ?? 0, body: jsonOrUndefined(text) }
-  } finally {
-    timer.cancel()
-  }
+async function post(url: URL, headers: Record<string, string>, form: string, tls: TlsOptions): Promise<{ status: number; body: unknown }> {
+  const { Agent, request } = await import('undici')
+  const dispatcher = new Agent({ connect: tls as Omit<TlsOptions, 'port' | 'timeout'>, maxResponseSize: FILE_BYTES_MAX })
+  const signal = AbortSignal.timeout(ISSUE_MS)
+  const { statusCode, body } = await request(url, { method: 'POST', headers, body: form, reset: true, dispatcher, signal })
+  return { status: statusCode, body: jsonOrUndefined(await body.text()) }
 }

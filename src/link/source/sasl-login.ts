@@ -36,7 +36,7 @@ export async function logIn(
   if (sasl.mechanism === 'AWS_MSK_IAM') {
     const region = sasl.client.regionOf(address.host)
     const keys = await issued.get(sasl.client.issuerIn(region))
-    const message = iamMessage(address.host, region, keys, clock.now())
+    const message = await iamMessage(address.host, region, keys, clock.now())
     return await converse(kafka, version, exchange => exchange(message)).catch(explained(`the AWS key ${keys.accessKeyId}`, keys))
   }
   const { mechanism, login } = sasl

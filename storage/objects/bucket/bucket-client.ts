@@ -64,10 +64,12 @@ export interface BucketRequest extends Sending {
   readonly query?: Query
 }
 
+/** The path with its query, and all headers. */
+type Signed = Pick<HttpRequest, 'path' | 'headers'>
+
 export interface Authentication<C extends Credentials> {
   readonly credentials: CredentialCache<C>
-  /** Returns the path with its query, and all headers. */
-  sign(request: BucketRequest, credentials: C): Pick<HttpRequest, 'path' | 'headers'>
+  sign(request: BucketRequest, credentials: C): Signed | Promise<Signed>
   /** For a response with an error: whether other credentials may help. */
   isRefused(response: HttpResponse, request: BucketRequest): boolean
 }
@@ -97,9 +99,10 @@ export class BucketClient {
     const credentials = await authentication.credentials.get()
     let response: HttpResponse
     try {
+      const { path, headers } = await authentication.sign(request, credentials)
       if (bytes !== undefined && bodyBytes(body) !== bytes) throw releasedError()
       const pool = this.#pools[request.queue ?? 'bucket']
-      const signed = { method, ...authentication.sign(request, credentials), body: [...mergedChunks(body)], signal }
+      const signed = { method, path, headers, body: [...mergedChunks(body)], signal }
       response = await (request.isPatient === true ? readPatiently(pool, signed) : pool.request(signed))
     } catch (error) {
       throw connectionError(error, doing)
