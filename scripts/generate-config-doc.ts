@@ -49,7 +49,7 @@ function configReference(): string {
     'The flag for `table.flush.interval.ms` is `--table-flush-interval-ms`, and the variable is `BAYOU_TABLE_FLUSH_INTERVAL_MS`. The same rule applies to all settings.',
     '',
     'The configuration file is YAML, with dotted names (`table.flush.interval.ms: 500`) or nested maps, and can be up to 16 MiB. String settings keep numeric-looking values as written (`broker.rack: 007`). A file named `*.properties` is parsed as Java properties, including ' +
-      "backslash escapes, so you can reuse a Kafka broker's `server.properties`. If a name occurs twice in it, the last line applies. Unlike in Java, the file may also be UTF-8 or UTF-16. " +
+      "backslash escapes, so you can reuse a Kafka broker's `server.properties`. If a name occurs twice in it, the last line applies. Unlike in Java, the file must be UTF-8, or UTF-16 with a byte-order mark. " +
       '`broker.id`, `log.retention.hours` and `log.retention.minutes` are translated, controller listeners are not opened, and Kafka settings that have no effect in Bayou are ' +
       'logged.',
     '',

@@ -52,10 +52,16 @@ export function position(text: string): Position {
   )
 }
 
+/** Returns the milliseconds of a duration such as `15m`, and null for any other text. */
+export function durationOf(text: string): number | null {
+  const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? []
+  return unit === undefined ? null : Number(count) * unitMs[unit as keyof typeof unitMs]
+}
+
 /** Returns the Unix milliseconds of a time in ISO 8601 or of an age such as `15m`, and null for any other text. */
 export function timeOf(text: string): number | null {
-  const [, count, unit] = /^-?(\d{1,9})([smhd])$/.exec(text) ?? []
-  if (unit !== undefined) return Math.max(0, Date.now() - Number(count) * unitMs[unit as keyof typeof unitMs])
+  const ageMs = durationOf(text.replace(/^-/, ''))
+  if (ageMs !== null) return Math.max(0, Date.now() - ageMs)
   const [, day] = /^(\d{4}-\d\d-\d\d)(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?$/.exec(text) ?? []
   // The day is checked separately, because Date.parse accepts the 30th of February.
   return day !== undefined && Date.parse(text) >= 0 && new Date(day).toISOString().startsWith(day) ? Date.parse(text) : null

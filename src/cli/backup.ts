@@ -10,7 +10,7 @@ import { backUp, chosen, expiryRuleOf, restore, unsweptText, withTarget } from '
 import type { Places } from '../backup/backups.ts'
 import { giveWay } from '../backup/priority.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
-import { timeOf } from './arguments.ts'
+import { durationOf, timeOf } from './arguments.ts'
 import { attachedText, tellLeftOut } from './backup-left-out.ts'
 import { exitCodes } from './exit-codes.ts'
 import { exitCodeOf, usageError } from './failure.ts'
@@ -20,7 +20,7 @@ import { storeOptionsIn } from './store-options.ts'
 import { Terminal } from './terminal/terminal.ts'
 import { bytesText, counted, timeText } from './terminal/units.ts'
 
-const unitMs = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const KEEP_MS = 30 * 86_400_000
 
 interface Options {
   readonly json?: boolean
@@ -108,7 +108,7 @@ export function backup(command: Command, cli: Cli): void {
 }
 
 async function create({ places, options, terminal, onProgress, warn, show }: Run): Promise<number> {
-  const { store, keep = 30 * unitMs.d, full = false } = options
+  const { store, keep = KEEP_MS, full = false } = options
   const { backup: made, expired } = await backUp(places, store, { keepMs: keep === Infinity ? null : keep, isFull: full, onProgress, warn })
   for (const warning of [...made.warnings, ...(made.attachedTables ?? []).map(attachedText)]) warn(warning)
   show({ ...described(made), expired }, () => {
@@ -256,9 +256,9 @@ function progressText({ step, bytes, bytesTotal }: Progress): string {
 
 function duration(text: string): number {
   if (text.toLowerCase() === 'forever') return Infinity
-  const [, count, unit] = /^(\d{1,7})([smhd])$/.exec(text) ?? []
-  if (unit === undefined) throw new InvalidArgumentError('Expected a duration such as 12h or 90d, or forever.')
-  return Number(count) * unitMs[unit as keyof typeof unitMs]
+  const ms = durationOf(text)
+  if (ms === null) throw new InvalidArgumentError('Expected a duration such as 12h or 90d, or forever.')
+  return ms
 }
 
 function kmsKey(text: string): string {

@@ -11,7 +11,6 @@ import { usageError } from './failure.ts'
 import type { Cli } from './host.ts'
 import { onBroker } from './session.ts'
 import type { Session } from './session.ts'
-import { watchReader } from './terminal/reader-watch.ts'
 import type { Terminal } from './terminal/terminal.ts'
 import { counted, timeText } from './terminal/units.ts'
 
@@ -61,7 +60,6 @@ export function consume(command: Command, cli: Cli): void {
 async function run(session: Session, options: Options, topic: string): Promise<void> {
   const { terminal } = session
   const { signal } = terminal.closed
-  using _ = watchReader(terminal)
   const printing = print(session, options, topic)
   // Do not wait for a pending fetch, which may take seconds, once the output is closed. Ending the session closes its connection.
   await Promise.race([printing, new Promise(resolve => signal.addEventListener('abort', resolve))])

@@ -3,13 +3,12 @@
  * converts the text to UTF-8. All other bytes stay.
  */
 import { TextDecoder } from 'node:util'
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
 import { ApiError } from '../http/api/contract/api-error.ts'
 
 export const LINE_BYTES_MAX = 64 * 1024 * 1024
 
 const [LF, CR] = [0x0a, 0x0d]
-const BOM = Buffer.from([0xef, 0xbb, 0xbf])
-const utf16ByMark: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be' }
 
 /** Yields the lines that each chunk completes. Throws ApiError at a line above `bytesMax`, after it has yielded those before. */
 export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BYTES_MAX): AsyncGenerator<Buffer[]> {
@@ -20,9 +19,10 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BY
     const line = begun.length === 0 ? end : Buffer.concat([...begun, end])
     begun = []
     begunBytes = 0
-    return count++ === 0 && BOM.equals(line.subarray(0, BOM.length)) ? line.subarray(BOM.length) : line
+    count++
+    return line
   }
-  for await (const chunk of withoutUtf16(chunks)) {
+  for await (const chunk of withoutMark(chunks)) {
     const lines: Buffer[] = []
     let start = 0
     for (let end = chunk.indexOf(LF); end !== -1 && begunBytes + end - start <= bytesMax; end = chunk.indexOf(LF, start)) {
@@ -49,30 +49,30 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BY
 export async function wholeOf(chunks: AsyncIterable<Buffer>, bytesMax: number): Promise<Buffer> {
   const all: Buffer[] = []
   let bytes = 0
-  for await (const chunk of withoutUtf16(chunks)) {
+  for await (const chunk of withoutMark(chunks)) {
     if ((bytes += chunk.length) > bytesMax)
       throw new ApiError(413, 'MESSAGE_TOO_LARGE', `the input exceeds the maximum of ${bytesMax} bytes`, 'Split it into smaller files.')
     all.push(chunk)
   }
-  const whole = Buffer.concat(all)
-  return BOM.equals(whole.subarray(0, BOM.length)) ? whole.subarray(BOM.length) : whole
+  return Buffer.concat(all)
 }
 
-async function* withoutUtf16(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+async function* withoutMark(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let head: Buffer | null = Buffer.alloc(0)
   let decoder: TextDecoder | null = null
   for await (let chunk of chunks) {
     if (head !== null) {
       chunk = head = Buffer.concat([head, chunk])
-      // Wait for a second byte only if the first may begin a UTF-16 mark. A lone line end is a record and must not be delayed.
-      if (head.length < 2 && (head[0] ?? 0xff) >= 0xfe) continue
-      const encoding = utf16ByMark[head.toString('hex', 0, 2)]
-      if (encoding !== undefined) decoder = new TextDecoder(encoding, { fatal: true })
+      // Wait for more bytes only if the first may begin a mark. A lone line end is a record and must not be delayed.
+      if (head.length < 3 && (head[0] ?? 0xff) >= 0xef) continue
+      const encoding = getBOMEncoding(head)
+      if (encoding === 'utf-8') chunk = head.subarray(3)
+      else if (encoding !== null) decoder = new TextDecoder(encoding, { fatal: true })
       head = null
     }
     yield decoder === null ? chunk : decoded(decoder, chunk)
   }
-  if (head !== null) yield head
+  if (head !== null && getBOMEncoding(head) === null) yield head
   if (decoder !== null) yield decoded(decoder)
 }
 

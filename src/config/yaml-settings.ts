@@ -8,9 +8,8 @@ import { declarationOf } from './kafka-settings.ts'
 
 type Entry = readonly [name: string, raw: unknown]
 
-/** These limits are needed because aliases can expand a small file without bound. */
-const nodesMax = 100_000
-const depthMax = 32
+/** Aliases can expand a small file without bound. */
+const aliasesMax = 10_000
 const needsQuotes = 'put a value in quotes if it begins with one of * & ! # % @ ` [ { | > or contains ": "'
 
 class YamlProblem extends Error {}
@@ -19,61 +18,60 @@ class YamlProblem extends Error {}
 export function yamlSettings(content: string): readonly Entry[] | string {
   // Loaded only if there is a file, since its modules take memory.
   const yaml = createRequire(import.meta.url)('yaml') as typeof Yaml
-  const lineCounter = new yaml.LineCounter()
-  const document = yaml.parseDocument(content, { lineCounter, prettyErrors: false })
-  const place = (offset = 0): string => `at line ${lineCounter.linePos(offset).line}, column ${lineCounter.linePos(offset).col}`
+  // In this schema every scalar but null is a string, so that 007 and 1.10 keep their spelling.
+  const document = yaml.parseDocument(content, { schema: 'failsafe', customTags: ['null'], stringKeys: true })
   // The parser only warns of an unknown tag, and drops it: `!secret` would be an empty password.
   const trouble = document.errors[0] ?? document.warnings.find(({ code }) => code === 'TAG_RESOLVE_FAILED')
   if (trouble !== undefined) {
     const isOfLayout = /TAB_AS_INDENT|DUPLICATE_KEY|MULTIPLE_DOCS/.test(trouble.code)
-    const what = `${trouble.code.toLowerCase().replaceAll('_', ' ')} ${place(trouble.pos[0])}`
+    const { line, col } = trouble.linePos?.[0] ?? { line: 1, col: 1 }
+    const what = `${trouble.code.toLowerCase().replaceAll('_', ' ')} at line ${line}, column ${col}`
     return `the file is not valid YAML: ${what}${isOfLayout ? '' : `; ${needsQuotes}`}`
   }
 
-  let nodes = 0
-  const resolved = (node: unknown, depth: number): unknown => {
-    if (++nodes > nodesMax || depth > depthMax)
-      throw new YamlProblem(`the file has more than ${nodesMax} values or ${depthMax} nesting levels`)
-    if (!yaml.isAlias(node)) return node
-    const target = node.resolve(document)
-    if (target === undefined) throw new YamlProblem(`the value ${place(node.range?.[0])} is an alias without an anchor; ${needsQuotes}`)
-    return target
+  let root: unknown
+  try {
+    // JSON refuses an alias that contains itself.
+    root = JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: aliasesMax })))
+  } catch {
+    return `an alias has no anchor, contains itself, or expands more than ${aliasesMax} times; ${needsQuotes}`
   }
-  const rawOf = (name: string, node: unknown, depth: number): unknown => {
-    if (yaml.isSeq(node)) return node.items.map(item => rawOf(name, resolved(item, depth), depth + 1))
-    if (!yaml.isScalar(node)) return node === null ? null : {}
-    const isTyped = typeof node.value === 'number' || typeof node.value === 'boolean'
-    // Prefers the source text if the setting accepts it, so that 007 and 1.10 keep their spelling in a text setting.
-    return isTyped && declarationOf(name)?.schema.safeParse(node.source).success === true ? node.source : node.value
-  }
-  /** `{table: {flush: {bytes: 1}}}` and `{'table.flush': {bytes: 1}}` both become `table.flush.bytes`. */
-  const flattened = (map: Yaml.YAMLMap, prefix: string, depth: number): Entry[] =>
-    map.items.flatMap((pair): Entry[] => {
-      const [key, value] = [resolved(pair.key, depth), resolved(pair.value, depth)]
-      const at = place((pair.key as Yaml.Node | null)?.range?.[0])
-      // The message does not quote an invalid key: it may hold a password that lacks its quotes, or the space after the colon.
-      if (!yaml.isScalar(key) || !/^[\w.-]+$/.test(key.source ?? ''))
-        throw new YamlProblem(`expected a setting name ${at}; write "name: value" with a space, and ${needsQuotes}`)
-      const name = prefix + key.source!
-      if (!yaml.isMap(value)) return [[name, rawOf(name, value, depth + 1)]]
-      if (name !== 'listener.name' && declarationOf(name)?.secret === true)
-        throw new YamlProblem(`${name} ${at} must be a string, but is a map; ${needsQuotes}`)
-      return flattened(value, `${name}.`, depth + 1)
-    })
-
-  const root = document.contents
-  if (root === null || (yaml.isScalar(root) && root.value === null)) return []
-  if (!yaml.isMap(root)) {
+  if (root === null) return []
+  if (!isMap(root)) {
     return /^[\w.]+\s*=/m.test(content)
       ? 'the file must contain a map of settings (name: value); a file with name=value lines must be named *.properties'
       : 'the file must contain a map of settings'
   }
   try {
-    return flattened(root, '', 0)
+    return flattened(root, '', content)
   } catch (error) {
     if (error instanceof YamlProblem) return error.message
     throw error
   }
+}
+
+/** `{table: {flush: {bytes: 1}}}` and `{'table.flush': {bytes: 1}}` both become `table.flush.bytes`. */
+function flattened(map: object, prefix: string, content: string): Entry[] {
+  return Object.entries(map).flatMap(([key, value]): Entry[] => {
+    // The message does not quote an invalid key: it may hold a password that lacks its quotes, or the space after the colon.
+    if (!/^[\w.-]+$/.test(key)) {
+      const line = content.slice(0, content.indexOf(key)).split('\n').length
+      throw new YamlProblem(`expected a setting name at line ${line}; write "name: value" with a space, and ${needsQuotes}`)
+    }
+    const name = prefix + key
+    const setting = declarationOf(name)
+    // YAML has spellings of numbers that flags do not, such as 1e6, which Helm writes.
+    if (typeof value === 'string' && /\d/.test(value) && setting?.schema.safeParse(value).success === false)
+      return [[name, Number.isNaN(Number(value)) ? value : Number(value)]]
+    if (!isMap(value)) return [[name, value]]
+    if (name !== 'listener.name' && setting?.secret === true)
+      throw new YamlProblem(`${name} must be a string, but is a map; ${needsQuotes}`)
+    return flattened(value, `${name}.`, content)
+  })
+}
+
+function isMap(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** Returns a hint for a value that YAML has parsed as null or as a list instead of text. The hint is empty, or begins with a semicolon. */

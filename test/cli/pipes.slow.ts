@@ -23,7 +23,7 @@ test('pipes, head and completion in bash; consume continues after a restart', as
   const script = `set -eo pipefail
     bayou() { "$0" "$PROGRAM" "$@"; }
     printf 'one\\ntwo\\n' | bayou produce numbers
-    bayou consume numbers ${process.platform === 'linux' ? '--from earliest' : '-e'} | head -1
+    bayou consume numbers -e | head -1
     eval "$(bayou completion bash)"
     COMP_WORDS=(bayou consume nu) COMP_CWORD=2
     _bayou

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { cutTo, widthOf } from '../../src/cli/terminal/width.ts'
+import cliTruncate from 'cli-truncate'
+import stringWidth from 'string-width'
 import { useBroker } from '../api/support.ts'
 import { bayou, fails, output } from './support.ts'
 
@@ -65,6 +66,9 @@ test('a closed pipe is no error', async () => {
 })
 
 test('widths count what a terminal shows, and no character is cut in two', () => {
-  assert.deepEqual(['e\u0301', 'ＡＢ', 'ｱ', '👨‍👩‍👧', '🇫🇷', '❤️', 'ー。'].map(widthOf), [1, 4, 1, 2, 2, 2, 4])
-  assert.deepEqual([cutTo(4, '日本語'), cutTo(6, '日本語'), cutTo(3, '👨‍👩‍👧ab')], ['日…', '日本語', '👨‍👩‍👧…'])
+  assert.deepEqual(
+    ['e\u0301', 'ＡＢ', 'ｱ', '👨‍👩‍👧', '🇫🇷', '❤️', 'ー。'].map(text => stringWidth(text)),
+    [1, 4, 1, 2, 2, 2, 4],
+  )
+  assert.deepEqual([cliTruncate('日本語', 4), cliTruncate('日本語', 6), cliTruncate('👨‍👩‍👧ab', 3)], ['日…', '日本語', '👨‍👩‍👧…'])
 })

@@ -68,9 +68,10 @@ test('files count in the encodings in which editors save them, up to a limit', a
   }
   const text = 'broker.rack=Zürich\r\n'
   const wide = () => Buffer.from(`\uFEFF${text}`, 'utf16le')
-  for (const bytes of [Buffer.from(text), Buffer.from(`\uFEFF${text}`), Buffer.from(text, 'latin1'), wide(), wide().swap16()]) {
+  for (const bytes of [Buffer.from(text), Buffer.from(`\uFEFF${text}`), wide(), wide().swap16()]) {
     assert.equal(read(bytes), 'Zürich')
   }
+  assert.throws(() => read(Buffer.from(text, 'latin1')), /not valid UTF-8: save it as UTF-8/)
   assert.throws(() => read(Buffer.alloc(17 << 20, '#')), /larger than 16 MiB/)
 })
 

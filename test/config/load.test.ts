@@ -96,7 +96,7 @@ test('an unknown name stops with its value, its origin and the nearest name', ()
     'unknown setting BAYOU_LISTENER = "x:1" (from the environment): did you mean BAYOU_LISTENERS?',
   ])
   assert.deepEqual(problemsOf({ file: 'table:\n  flush:\n    interval: 5\n' }), [
-    'unknown setting table.flush.interval = 5 (from bayou.yaml): did you mean table.flush.interval.ms?',
+    'unknown setting table.flush.interval = "5" (from bayou.yaml): did you mean table.flush.interval.ms?',
   ])
 })
 

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
-import { Readable } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 import { test } from 'node:test'
-import { TextError, decodeText, readFirstLine, readText } from '../../src/config/text-file.ts'
+import { Terminal } from '../../src/cli/terminal/terminal.ts'
+import { TextError, decodeText, readText } from '../../src/config/text-file.ts'
 import { fc } from '../support/fast-check.ts'
 
 const encodings = [
@@ -15,9 +16,9 @@ test('every encoding, mark and line end gives the same text', () => {
   fc.assert(
     fc.property(lines, rest => {
       const all = ['# first', ...rest]
-      for (const encode of encodings)
-        for (const mark of ['', '\uFEFF'])
-          for (const end of ['\n', '\r\n', '\r']) assert.equal(decodeText(encode(mark + all.join(end))), all.join('\n'))
+      for (const end of ['\n', '\r\n', '\r'])
+        for (const bytes of [Buffer.from(all.join(end)), ...encodings.map(encode => encode(`\uFEFF${all.join(end)}`))])
+          assert.equal(decodeText(bytes), all.join('\n'))
     }),
     { numRuns: 50 },
   )
@@ -31,10 +32,10 @@ test('bytes that are no text are refused with the cause, and are not quoted', ()
       error => error instanceof TextError && cause.test(error.message) && !error.message.includes('secret'),
     )
   refused(Buffer.from('secrét secret', 'latin1'), /not valid UTF-8/)
-  refused(Buffer.from('\uFEFFsecret', 'utf16le').subarray(0, -1), /starts as UTF-16/)
-  refused(Buffer.concat([Buffer.from('secret\n'), Buffer.from('more', 'utf16le')]), /mixes encodings/)
+  refused(Buffer.from('\uFEFFsecret', 'utf16le').subarray(0, -1), /not valid UTF-16LE/)
+  refused(Buffer.concat([Buffer.from('secret\n'), Buffer.from('more', 'utf16le')]), /NUL bytes/)
   refused(Buffer.from('fffe000061000000', 'hex'), /NUL bytes/)
-  assert.equal(decodeText(Buffer.from('grüß', 'latin1'), 'latin1'), 'grüß')
+  refused(Buffer.from('secret', 'utf16le'), /UTF-16 without a byte-order mark/)
 })
 
 test('a stream is read up to its limit', async () => {
@@ -44,15 +45,16 @@ test('a stream is read up to its limit', async () => {
   await assert.rejects(readText(chunks(), 9), /larger than 9 bytes/)
 })
 
-test('the first line is returned before the input ends, whatever follows it', async () => {
-  async function* open(bytes: Buffer) {
-    for (const byte of bytes) yield Buffer.of(byte)
-    assert.fail('the input was read beyond the line')
+test('a password is the first line, which is returned before the input ends, whatever follows it', async () => {
+  const secretIn = (bytes: Buffer) => {
+    const stdin = new PassThrough({ objectMode: true })
+    for (const byte of bytes) stdin.write(Buffer.of(byte))
+    return new Terminal({ stdin, stdout: new PassThrough(), stderr: new PassThrough() }, {}).secret('')
   }
   // In UTF-16, U+0A0D has the bytes of both line ends.
   for (const encode of encodings)
-    for (const end of ['\n', '\r\n', '\r']) assert.equal(await readFirstLine(open(encode(`\uFEFF pä\u0A0Dss ${end}`)), 100), ' pä\u0A0Dss ')
-  assert.equal(await readFirstLine(Readable.from([Buffer.from('pass\n\xff', 'latin1')]), 100), 'pass')
-  await assert.rejects(readFirstLine(open(Buffer.from('päss\n', 'latin1')), 100), /not valid UTF-8/)
-  await assert.rejects(readFirstLine(open(Buffer.alloc(200, 'x')), 100), /larger than 100 bytes/)
+    for (const end of ['\n', '\r\n', '\rmore\n']) assert.equal(await secretIn(encode(`\uFEFF pä\u0A0Dss ${end}`)), ' pä\u0A0Dss ')
+  assert.equal(await secretIn(Buffer.from('pass\n\xff', 'latin1')), 'pass')
+  await assert.rejects(secretIn(Buffer.from('päss\n', 'latin1')), /not valid UTF-8/)
+  await assert.rejects(secretIn(Buffer.alloc(100_000, 'x')), /exceeds the maximum/)
 })

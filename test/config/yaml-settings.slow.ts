@@ -82,7 +82,7 @@ test('whatever surrounds a password, it is in no message and causes no other err
 })
 
 test('aliases that make a file endless are refused', () => {
-  assert.match(problemOf('a: &a {b: *a}'), /more than 100000 values or 32 nesting levels/)
+  assert.match(problemOf('a: &a {b: *a}'), /contains itself/)
   const doubling = Array.from({ length: 30 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}, *a${i}]`)
-  assert.match(problemOf(['a0: &a0 x', ...doubling].join('\n')), /more than 100000 values/)
+  assert.match(problemOf(['a0: &a0 x', ...doubling].join('\n')), /expands more than 10000 times/)
 })

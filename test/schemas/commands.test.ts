@@ -125,7 +125,7 @@ test('a JSON property with a default may become required, with a warning that ol
   assert.equal((await run(JSON.stringify({ properties, required: ['a'], title: 'next' }))).error, '')
 })
 
-test('register takes what show --json has printed, and a file in Latin-1', async () => {
+test('register takes what show --json has printed, and refuses a file in Latin-1', async () => {
   const env = { BAYOU_URL: urlOf(await start()) }
   const register = async (line: string, input: string) => JSON.parse(await output(env, `schemas register ${line} --json`, { input })).id
   await register('money - --type avro', record('Money', a))
@@ -149,6 +149,5 @@ test('register takes what show --json has printed, and a file in Latin-1', async
   assert.equal(JSON.parse(await output(env, 'schemas show keyword')).type, 'string')
 
   const latin = await file('latin.proto', Buffer.from('// © José\nsyntax = "proto3"; message M {}', 'latin1'))
-  const { code, out, error } = await bayou(env, `schemas register latin ${latin} --json`)
-  assert.deepEqual([code, JSON.parse(out).id, /read as Latin-1/.test(error)], [0, ids[2], true])
+  await fails(bayou(env, `schemas register latin ${latin}`), 2, /not valid UTF-8: save it as UTF-8/)
 })

@@ -1,12 +1,11 @@
 /** `bayou schemas`: the subjects of the schema registry, their versions, and an import from another registry. */
-import { isUtf8 } from 'node:buffer'
 import { createReadStream } from 'node:fs'
 import { unescape } from 'node:querystring'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { schemaLimits } from '../../../storage/schemas/refusal.ts'
 import type { Warned } from '../../../storage/schemas/registry.ts'
-import { readPemFile } from '../../config/text-file.ts'
+import { readPemFile, readText } from '../../config/text-file.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import { savedVersionIn } from '../../http/api/contract/saved-version.ts'
 import { hunksOf, linesOf } from '../../http/api/display/changes.ts'
@@ -140,7 +139,11 @@ async function showChanges({ api, terminal, show }: Session, options: { from?: n
 }
 
 async function register({ api, terminal, show }: Session, options: RegisterOptions, subject: string, file: string): Promise<number> {
-  const text = await textOf(file === '-' ? terminal.streams.stdin : createReadStream(file), terminal)
+  const input = file === '-' ? terminal.streams.stdin : createReadStream(file)
+  // UTF-16 takes two bytes for each character.
+  const text = await readText(input, 2 * schemaLimits.bytes).catch((error: unknown) => {
+    throw usageError(`cannot read the schema: ${(error as Error).message}`)
+  })
   const saved = savedVersionIn(text)
   // Confluent's API leaves out the type of an Avro schema.
   const schemaType = saved === null ? (options.type ?? typeOf(file, text)) : (saved.schemaType ?? options.type ?? 'AVRO')
@@ -207,26 +210,6 @@ async function sourceOf({ terminal }: Session, options: ImportOptions, address: 
   }
   const authorization = user === '' ? null : basicAuthorization(user, password)
   return new RemoteRegistry({ url: url.origin + url.pathname, authorization, ca }, realEnv.clock)
-}
-
-/** Reads UTF-8, or the encoding of a byte-order mark. Other text is taken for Latin-1, which protoc accepts in comments. */
-async function textOf(input: AsyncIterable<Buffer>, terminal: Session['terminal']): Promise<string> {
-  const chunks: Buffer[] = []
-  let length = 0
-  try {
-    for await (const chunk of input) {
-      chunks.push(chunk)
-      length += chunk.length
-      if (length > 2 * schemaLimits.bytes) throw new Error('it exceeds the maximum size of 1 MiB')
-    }
-    const bytes = Buffer.concat(chunks)
-    const marked = { fffe: 'utf-16le', feff: 'utf-16be', efbb: 'utf-8' }[bytes.toString('hex', 0, 2)]
-    const encoding = marked ?? (isUtf8(bytes) ? 'utf-8' : 'latin1')
-    if (encoding === 'latin1') terminal.warn('the schema is not valid UTF-8, so it is read as Latin-1')
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
-  } catch (error) {
-    throw usageError(`cannot read the schema: ${(error as Error).message}`)
-  }
 }
 
 function typeOf(file: string, schema: string): string {

@@ -12,7 +12,6 @@ import { usageError } from '../failure.ts'
 import type { Cli } from '../host.ts'
 import { onBroker } from '../session.ts'
 import type { Session } from '../session.ts'
-import { watchReader } from '../terminal/reader-watch.ts'
 import type { Terminal } from '../terminal/terminal.ts'
 import { counted } from '../terminal/units.ts'
 import { printResult } from './result-table.ts'
@@ -59,7 +58,6 @@ function limit(text: string): number {
 async function run({ api, terminal, show }: Session, options: SqlOptions, argument: string | undefined, { host }: Cli): Promise<void> {
   const statement = await readStatement(argument, options.file, terminal)
   if (statement.trim() === '') throw usageError('no SQL statement was given', 'For example: bayou sql "SELECT count(*) FROM orders"')
-  using _ = watchReader(terminal)
   const { signal } = terminal.closed
   terminal.progress(() => 'Running the query; press Ctrl-C to cancel')
   let result: SqlResult

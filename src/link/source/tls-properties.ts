@@ -15,7 +15,7 @@ export function tlsOf(property: Property, folder: string): TlsOptions {
     if (location === '') return undefined
     try {
       const file = readFileSync(regularFile(resolve(folder, location)))
-      return read(file, file.includes('-----BEGIN ') ? decodeText(file, 'latin1') : null)
+      return read(file, file.includes('-----BEGIN ') ? decodeText(file) : null)
     } catch (cause) {
       throw new Error(`${name}.location: ${(cause as Error).message}`, { cause })
     }
