@@ -73,7 +73,6 @@ export const code: Suite = {
     gate('lint', 'npm run --silent lint'),
     gate('types', 'npm run --silent typecheck'),
     gate('manual', 'npm test -- test/{docs,compatibility,config/print}.test.ts test/guides'),
-    gate('kernels', 'npm run --silent build:kernels -- --check'),
   ],
 }
 

@@ -1,18 +1,16 @@
 // Builds what the package and the image run: JavaScript in dist/, and the types of `start` in dist/index.d.ts. It is part of `prepare`,
 // the only script that npm runs for an install from git. It does not check types, so that `npm ci` stays quick.
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const compiler = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
-const kernels = join('storage', 'kernels', 'kernels.wasm')
 
 if (existsSync(compiler)) {
   for (const layer of ['protocol', 'storage', 'src']) rmSync(join(root, 'dist', layer), { recursive: true, force: true })
   execFileSync(process.execPath, [compiler, '-p', 'tsconfig.build.json', '--noCheck'], { cwd: root, stdio: 'inherit' })
-  copyFileSync(join(root, kernels), join(root, 'dist', kernels))
   writeFileSync(join(root, 'dist', 'index.d.ts'), await declarations())
 } else if ('_PACOTE_NO_PREPARE_' in process.env && process.env.npm_config_global === 'true') {
   // npm passes --global on to the install in its temporary clone. It would report success, and leave a link to the deleted clone.

@@ -23,7 +23,7 @@ const src = sourceFiles('src')
 const shipped = [...protocol, ...storage, ...src]
 const everything = [...shipped, ...['test', 'bench', 'scripts', 'examples'].flatMap(sourceFiles)]
 
-/** The stages of storage/, first to last. Files directly in storage/ and in tasks/, threads/, json/ and kernels/ come before all of them. */
+/** The stages of storage/, first to last. Files directly in storage/ and in tasks/, threads/ and json/ come before all of them. */
 const storageStages: readonly (readonly string[])[] = [
   ['values', 'old-formats'],
   ['objects', 'parquet'],
@@ -404,9 +404,7 @@ function placeOf(path: string): string {
   const [layer = '', name = '', ...rest] = path.split('/')
   const service = /^src\/http\/(?:api\/contract|api|registry|catalog)(?=\/)/.exec(path)
   if (service !== null) return service[0]
-  return layer === 'storage' && (rest.length === 0 || ['tasks', 'threads', 'json', 'kernels'].includes(name))
-    ? 'storage/'
-    : `${layer}/${name}`
+  return layer === 'storage' && (rest.length === 0 || ['tasks', 'threads', 'json'].includes(name)) ? 'storage/' : `${layer}/${name}`
 }
 
 function layerOf(place: string): string {

@@ -88,7 +88,7 @@ export class BackupReader {
       for (const partitionColumn of table.metadata.partitionColumns.length === 0 ? inColumn : [undefined]) {
         for (let fromOffset = 0, isDone = false; !isDone;) {
           const { batches, done } = await parquet
-            .decode({ file: body, partitionColumn, fromOffset, maxBytes: DECODED_BYTES, needsReference: true })
+            .decode({ file: body, partitionColumn, fromOffset, maxBytes: DECODED_BYTES })
             .catch((error: unknown) => {
               const isOfFile = error instanceof ParquetFormatError || error instanceof UnsupportedColumnError
               throw isOfFile ? new BackupError(`${key} cannot be read: ${error.message}`) : error

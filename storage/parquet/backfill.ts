@@ -1,7 +1,7 @@
 /**
  * Backfills the rows of a data file: each row is turned into the bytes that consumers get, and these are encoded as a flush would now. So
  * another program's update survives as far as consumers see it. Columns that only other programs fill are copied.
- * The result replaces the only copy of the messages, so no kernel takes part.
+ * The result replaces the only copy of the messages, so each of them is printed back and compared.
  */
 import { foreignMark } from '../values/auto/marks.ts'
 import { ValueEncoder } from '../values/value-encoder.ts'
@@ -69,7 +69,7 @@ export async function backfill(
   const file: FileWithCachedGroups = { ...(await openMergeable([reader]))[0]!, cachedGroups: new Map() }
   const layout = layoutFor([file], wanted)
   const { values: options, partitions, from, bytesMax } = layout
-  const values = new ValueEncoder({ ...options, isBackfill: true })
+  const values = new ValueEncoder({ ...options, isBackfill: true, checksAll: true })
   const others = new OtherLeaves(values.columns, layout.carried, marksOf(file.footer).includes(foreignMark))
   const isPlain = options.format === 'bytes' && options.keyFormat === undefined && layout.carried.length === 0
   const writer = new TopicFileWriter(columns, { ...mergedLayout, ...layout }, isPlain ? null : values.columns, () => {

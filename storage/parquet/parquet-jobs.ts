@@ -99,10 +99,7 @@ const jobs = {
     run: ({ BatchEncoder }, request: Batches & EncodeOptions, { batches, withColumns }) =>
       withColumns(async columns => {
         const encoder = new BatchEncoder(request, columns)
-        for await (const chunk of batches) {
-          for (const batch of chunk) encoder.append(batch)
-          if (encoder.isAbandoned) break
-        }
+        for await (const chunk of batches) for (const batch of chunk) encoder.append(batch)
         return encoder.finish()
       }),
     transfers: largePieces,

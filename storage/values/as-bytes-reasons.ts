@@ -21,6 +21,8 @@ export const asBytesReasons = [
   'unknown-field',
   /** Printing the value from its columns would not reproduce the original bytes. */
   'encoding',
+  /** The reader has taken the value for printable, but the check has printed other bytes. That is a bug. */
+  'check',
 ] as const
 
 export type AsBytesReason = (typeof asBytesReasons)[number]
@@ -28,7 +30,7 @@ export type AsBytesCounts = { [Reason in AsBytesReason]?: number }
 
 /** Whether no typed column was filled from the value. For the other reasons, the columns hold the fields that fit. */
 export function isUnread(reason: AsBytesReason | null): boolean {
-  return reason !== null && reason !== 'columns' && reason !== 'unknown-field' && reason !== 'encoding'
+  return reason !== null && reason !== 'columns' && reason !== 'unknown-field' && reason !== 'encoding' && reason !== 'check'
 }
 
 export function joinedCounts(all: readonly AsBytesCounts[]): AsBytesCounts {

@@ -19,7 +19,6 @@ for (const [name, values] of Object.entries(formats))
         String.raw`{"request":{"id":4,"id":5},"user":"nobody","\u0075ser":"grace"}`,
         '{"request":{"id":6},"request":null}',
       ]
-      // Enough of them for the kernel.
       await scene.flush(...times(100, lines).flat())
       const parsed = scene.sent.map(line => JSON.parse(line))
       assert.deepEqual(

@@ -25,13 +25,7 @@ test('a name is that of a suite, a stage or a folder', () => {
 test('--quick has the slow tests of the folders that have changed', () => {
   const foldersFor = (...changed) =>
     [...new Set(namesOf(quickSuites(changed)).map(name => dirname(name)))].filter(folder => folder !== '.').sort()
-  assert.deepEqual(namesOf(quickSuites(['README.md', 'docs/SQL.md', 'test/support/broker.ts'])), [
-    'lint',
-    'types',
-    'manual',
-    'kernels',
-    'npm-test',
-  ])
+  assert.deepEqual(namesOf(quickSuites(['README.md', 'docs/SQL.md', 'test/support/broker.ts'])), ['lint', 'types', 'manual', 'npm-test'])
   assert.deepEqual(foldersFor('src/groups/classic/group.ts'), ['test/groups', 'test/groups/consumer'])
   assert.deepEqual(foldersFor('storage/erasure/driver.ts', 'storage/lane/lane.ts'), ['test/erase', 'test/storage/lane'])
   assert.deepEqual(foldersFor('test/storage/flush/support.ts', 'src/sql/sql.ts'), ['test/sql', 'test/storage/flush'])

@@ -23,8 +23,7 @@ const selectorOf = (alert: string): string => alert.replace(/^(\w+) ?(.*)/, 'ALE
 test('every rule has a fault', () => {
   const provoked = new Set(scenes.flatMap(alertsOf).map(([alert]) => alert.split(' ')[0]))
   // The event loop runs in real time, so prometheus.slow.ts stalls a process.
-  // A fault of a kernel lasts as long as the process, so storage/kernels/switch.slow.ts starts one.
-  assert.deepEqual(provoked.add('BayouLoopBlocked').add('BayouKernelFault'), new Set(rules.map(({ alert }) => alert)))
+  assert.deepEqual(provoked.add('BayouLoopBlocked'), new Set(rules.map(({ alert }) => alert)))
 })
 
 function play(t: TestContext, { start = site => site.start(1), faults }: Scene, minutes: number): Promise<Recording> {

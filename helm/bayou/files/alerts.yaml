@@ -104,14 +104,6 @@ groups:
           summary: Corrupted record batches were quarantined, and are missing from a table.
           description: Check the log of {{ $labels.instance }} for the topic and the reason.
 
-      - alert: BayouKernelFault
-        expr: bayou_kernel_fault{job="bayou"} > 0
-        labels:
-          severity: critical
-        annotations:
-          summary: The optimized WebAssembly code for typed columns produced a wrong result.
-          description: '{{ $labels.instance }} has disabled this code until its next restart. Messages that it stored or served earlier may be corrupted. Set table.kernels.enable=false on all brokers, and report the bug with the output of bayou doctor.'
-
       - alert: BayouStoreTrouble
         expr: rate(bayou_lane_retries_total{job="bayou"}[5m]) > 0.1
         for: 5m

@@ -1,7 +1,7 @@
 /** DuckDB's JSON functions take the first value of a repeated field, and consumers the last. These functions find and remove such repeats. */
 import type { DuckDBConnection, DuckDBType } from '@duckdb/node-api'
 import { kind, skipSpace, skipValue } from '../../../storage/values/json/json-syntax.ts'
-import { foundNumber } from '../../../storage/values/json/json-text.ts'
+import { foundNumber } from '../../../storage/values/json/json-numbers.ts'
 import { treeOf } from '../../../storage/values/json-forms/json-tree.ts'
 import type { JsonItem, JsonValue } from '../../../storage/values/json-forms/json-tree.ts'
 import { lastValues, repeatedNames, repeatedPaths } from '../calls.ts'

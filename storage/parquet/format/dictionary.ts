@@ -15,7 +15,7 @@ export interface Dictionary {
 }
 
 const entriesMax = 4096
-export const dictionaryBytesMax = 256 * 1024
+const dictionaryBytesMax = 256 * 1024
 /** A dictionary is used only if each entry covers at least this many rows on average. */
 const rowsPerEntryMin = 4
 const slotBits = 14
@@ -26,15 +26,10 @@ const slots = new Uint16Array(1 << slotBits)
 /** Four numbers per entry: its length, its first and its last word (together all of a short value), and its start position. */
 const known = new Int32Array(entriesMax * 4)
 
-/** The most different values for which so many rows get a dictionary. */
-export function dictionaryLimit(rows: number): number {
-  return Math.min(entriesMax, Math.floor(rows / rowsPerEntryMin))
-}
-
 /** Returns null if the rows have too many different values. */
 export function dictionaryOf(values: ByteRanges, rows: Int32Array): Dictionary | null {
   const { bytes, starts, ends } = values
-  const limit = dictionaryLimit(rows.length)
+  const limit = Math.min(entriesMax, Math.floor(rows.length / rowsPerEntryMin))
   if (limit === 0) return null
   if (isConstant(values, rows)) return { entries: [rows[0]!], indexes: new Int32Array(rows.length) }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

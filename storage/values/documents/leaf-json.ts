@@ -3,7 +3,8 @@
  * whether the query copies or computes it.
  */
 import { decimalText, unscaledAt } from '../decimals.ts'
-import { readTimeAt, timePrinter } from '../json-forms/times.ts'
+import { timePrinter } from '../json-forms/time-printer.ts'
+import { readTimeAt } from '../json-forms/times.ts'
 import { quote, wellFormed, isText } from '../json/json-syntax.ts'
 import { longOf, two32 } from '../layout/leaf-cursor.ts'
 import type { LeafColumn } from '../leaf-column.ts'

@@ -1,6 +1,6 @@
 /** Reads JSON that may be in an envelope of Kafka Connect, `{"schema":…,"payload":…}`. Each schema has a reader of its own. */
 import { braceClose, braceOpen, colon, comma, isWord, quote, skipPrelude, skipSpace, skipValue } from '../json/json-syntax.ts'
-import { foundNumber } from '../json/json-text.ts'
+import { foundNumber } from '../json/json-numbers.ts'
 import type { ValueSchema } from '../schema-growth.ts'
 import type { TypedColumns } from '../typed-columns.ts'
 import type { AsBytesReason } from '../as-bytes-reasons.ts'

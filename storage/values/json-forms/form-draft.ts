@@ -63,7 +63,7 @@ export class FormDraft {
     this.#trace = trace
     // A later element of a list can undo what an earlier one has taught. The second pass then begins with what the later one needs.
     for (let pass = 0; pass < 2; pass++) {
-      this.#token = trace.first
+      this.#token = 0
       if (!this.#value(root)) return null
       const part = this.#partOf(root)
       if (printsTrace(part, trace)) return part
@@ -246,7 +246,7 @@ function usualTextsOf({ node }: Slot): PunctuationIds {
   return node.type === 'list' ? listTexts : objectTexts
 }
 
-/** The properties of a `Form` besides its punctuation, in the order that the kernel's printer expects. */
+/** The properties of a `Form` besides its punctuation. */
 function contentText(slot: Slot, spelling: Spelling | null, item: FormPart | null, members: readonly FormMember[]): string {
   const { column, nanos, depth } = slot
   if (item !== null) return spelling === null ? `"element":${item.text}` : `"keys":${JSON.stringify(spelling.name)},"values":${item.text}`

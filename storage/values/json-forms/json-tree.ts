@@ -1,6 +1,7 @@
 /** Parses a JSON value into a tree with the positions of all values. Only those that need new columns or repeat a field use it. */
 import { kind, kinds, parsedString, quote, skipSpace, skipValue } from '../json/json-syntax.ts'
-import { closingQuote, foundNumber } from '../json/json-text.ts'
+import { foundNumber } from '../json/json-numbers.ts'
+import { closingQuote } from '../json/json-strings.ts'
 
 export interface JsonValue {
   readonly kind: number

@@ -144,8 +144,8 @@ function textOf({ opening, root }: KnownForm): string {
   return `${opening}${root?.text ?? nullForm}}`
 }
 
-function isNull({ words, first }: Trace): boolean {
-  return words[first + tokenField.mark] === tokenMark.literal
+function isNull({ words }: Trace): boolean {
+  return words[tokenField.mark] === tokenMark.literal
 }
 
 function prints(form: KnownForm, message: Message, trace: Trace): boolean {

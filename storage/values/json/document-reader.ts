@@ -9,8 +9,9 @@ import type { BegunObject, DocumentStep, Target } from './document-steps.ts'
 import { nodesBelow } from '../field-node.ts'
 import type { FieldNode } from '../field-node.ts'
 import { isText, isWord, letterN, letterT, repairedDocument, skipPrelude, skipSpace, skipValue } from './json-syntax.ts'
-import { everyStyle, foundNumber, numberStyles, numberType, readNumber, readString, stringStyles, style } from './json-text.ts'
-import type { FoundNumber } from './json-text.ts'
+import { foundNumber, numberStyle, numberType, readNumber } from './json-numbers.ts'
+import { readString, stringStyles, style } from './json-strings.ts'
+import type { FoundNumber } from './json-numbers.ts'
 import type { LeafColumn, LeafType } from '../leaf-column.ts'
 import type { MissCounter, MissReason } from '../missed-fields.ts'
 import type { ValueSchema, ValueType } from '../schema-growth.ts'
@@ -20,6 +21,9 @@ import { templateBytesMax, templatesMax } from '../typed-columns.ts'
 import type { TypedColumns } from '../typed-columns.ts'
 import { keyOwner } from '../value-fields.ts'
 import type { ValueReader } from '../value-format.ts'
+
+const numberStyles = numberStyle.plain | numberStyle.float
+const everyStyle = stringStyles | numberStyles
 
 /** Maximum number of values in a document that gets a template. */
 const valuesMax = 1000
@@ -76,7 +80,7 @@ export class DocumentReader implements ValueReader {
   #objects = 0
   /** The styles of earlier documents, used for a document that fits several styles. */
   #stringStyle: number = style.plain
-  #numberStyle: number = style.number
+  #numberStyle: number = numberStyle.plain
   readonly #number = foundNumber()
   readonly #skipped = foundNumber()
 
@@ -349,7 +353,7 @@ const marks = {
 
 function markOf(target: Target, styles: number): Uint8Array {
   if (target === 'json') return marks.json
-  if (target === 'double') return (styles & style.float) !== 0 ? marks.float : marks.plain
+  if (target === 'double') return (styles & numberStyle.float) !== 0 ? marks.float : marks.plain
   if (target !== 'text') return marks.plain
   return (styles & style.ascii) !== 0 ? marks.ascii : (styles & style.html) !== 0 ? marks.html : marks.plain
 }

@@ -5,7 +5,8 @@
  */
 import { FieldNode } from '../field-node.ts'
 import { braceClose, braceOpen, colon, comma, isWord, kind, kinds, parsedString, quote, skipPrelude, skipSpace } from './json-syntax.ts'
-import { closingQuote, foundNumber, numberType, readNumber } from './json-text.ts'
+import { foundNumber, numberType, readNumber } from './json-numbers.ts'
+import { closingQuote } from './json-strings.ts'
 import { KnownText } from '../known-text.ts'
 import type { LeafColumn } from '../leaf-column.ts'
 import type { MissCounter } from '../missed-fields.ts'

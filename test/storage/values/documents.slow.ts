@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { DocumentReader } from '../../../storage/values/json/document-reader.ts'
-import { floatText } from '../../../storage/values/json/json-text.ts'
+import { floatText } from '../../../storage/values/json/json-numbers.ts'
 import { ValueSchema } from '../../../storage/values/schema-growth.ts'
 import type { ValueField } from '../../../storage/values/schema-growth.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'

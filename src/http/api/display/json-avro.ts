@@ -5,7 +5,7 @@ import type { AvroRecord, AvroType } from '../../../../storage/schemas/formats/a
 import { printJson } from '../../../../storage/schemas/formats/json-text.ts'
 import type { JsonObject } from '../../../../storage/schemas/formats/json-text.ts'
 import { twosComplement } from '../../../../storage/values/decimals.ts'
-import { parseTime } from '../../../../storage/values/json-forms/times.ts'
+import { parseTime } from '../../../../storage/values/json-forms/time-reader.ts'
 import { putZigzag } from '../../../../storage/values/layout/wire-output.ts'
 import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
 import { ExactNumber, membersOf, parseExact } from './exact-json.ts'

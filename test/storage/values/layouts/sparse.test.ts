@@ -129,7 +129,7 @@ test('a file of another writer comes back, and its row without a template has al
   assert.deepEqual(await consumed(rewritten()), inHex([values[0]!, Buffer.from('{"id":"b","items":[],"part":{"x":1,"z":[]}}')]))
 })
 
-test("the sections of a row group share a codec, and a row may be larger than the kernel's output", async () => {
+test('the sections of a row group share a codec, and a row may be larger than the buffer of the printer', async () => {
   const values = Array.from({ length: 9 }, (_, n) => first.write({ id: `${n}`.repeat(n === 4 ? 17e6 : 5e5), items: [{ b: n }] }))
   assert.ok((await consumed(await fileOf([first.layout], values))).join() === inHex(values).join())
 })

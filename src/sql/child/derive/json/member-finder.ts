@@ -10,7 +10,8 @@ import {
   skipSpace,
   skipValue,
 } from '../../../../../storage/values/json/json-syntax.ts'
-import { closingQuote, foundNumber } from '../../../../../storage/values/json/json-text.ts'
+import { foundNumber } from '../../../../../storage/values/json/json-numbers.ts'
+import { closingQuote } from '../../../../../storage/values/json/json-strings.ts'
 import { KnownText } from '../../../../../storage/values/known-text.ts'
 import { valueLimits } from '../../../../../storage/values/layout/wire-input.ts'
 import type { Members } from '../../../derive/plan.ts'
