@@ -9,6 +9,7 @@ import { settingNames } from '../src/config/settings.ts'
 import { storeFindings } from '../src/doctor/monitor/checks.ts'
 import { releases } from './releases/releases.ts'
 import { root } from './support/source-scan.ts'
+import { removedNames } from './support/removed-names.ts'
 
 const folders = ['.', 'bin', 'protocol', 'storage', 'src', 'test', 'scripts', 'console', 'helm', 'docs', 'bench', 'examples']
 const files: ReadonlySet<string> = new Set(folders.flatMap(folder => filesIn(folder)))
@@ -102,7 +103,10 @@ describe('documents', () => {
           /`((?:lane|table|store|http|log|queued|cache|cold|shutdown|socket|num|auto|group|offsets)\.[a-z.]+)(?:: [^`]*)?`/g,
         ),
       ]
-      const names = named.map(([, name]) => name ?? '').filter(name => !/\.(ts|json|yaml|md)$/.test(name) && !(name in storeFindings))
+      const isHistory = (name: string): boolean => removedNames.has(name) && ['CHANGELOG.md', 'docs/UPGRADING.md'].includes(path)
+      const names = named
+        .map(([, name]) => name ?? '')
+        .filter(name => !/\.(ts|json|yaml|md)$/.test(name) && !(name in storeFindings) && !isHistory(name))
       assert.deepEqual(
         names.filter(name => !(settingNames as readonly string[]).includes(name) && !(path === 'docs/KUBERNETES.md' && isChartValue(name))),
         [],

@@ -12,6 +12,7 @@ import { loadConfig } from '../../src/config/load.ts'
 import { batchOf, createTopic, produceOk } from '../api/support.ts'
 import { eventually, removeStore, startTestBroker } from '../support/broker.ts'
 import { RawClient } from '../support/raw-client.ts'
+import { removedNames } from '../support/removed-names.ts'
 import { root } from '../support/source-scan.ts'
 import { folderOf, onlyFor, programOf, testedReleases } from './releases.ts'
 
@@ -110,6 +111,7 @@ for (const release of testedReleases) {
       const now = new Map((await settingsOf(current)).map(setting => [setting.name, setting]))
       const page = readFileSync(join(root, 'CHANGELOG.md'), 'utf8')
       for (const old of await settingsOf(programOf(release))) {
+        if (removedNames.has(old.name) && page.includes(`\`${old.name}\``)) continue
         const setting = now.get(old.name)
         assert.ok(setting !== undefined, `${old.name} is gone`)
         if (setting.default !== old.default)
@@ -123,7 +125,7 @@ for (const release of testedReleases) {
 
     test('each command has its flags', async () => {
       const flags = new Set(await (currentFlags ??= flagsOf(root)))
-      const settings = new Set((await settingsOf(current)).map(({ name }) => flagOf(name)))
+      const settings = new Set([...(await settingsOf(current)).map(({ name }) => name), ...removedNames].map(flagOf))
       const old = await flagsOf(folderOf(release))
       assert.ok(old.includes('serve --store'))
       assert.deepEqual(
@@ -138,7 +140,10 @@ for (const release of testedReleases) {
       if (release.format >= 3) routes.push('/subjects', '/config', '/iceberg/v1/config', '/iceberg/v1/namespaces/topics/tables')
       const [old, now] = await Promise.all([shownBy(t, programOf(release), routes), shownBy(t, current, routes)])
       assert.ok(old.size > 50)
-      assert.deepEqual([...old.difference(now)], [])
+      assert.deepEqual(
+        [...old.difference(now)].filter(shown => !removedNames.has(shown.split(' ')[2]!)),
+        [],
+      )
     })
 
     if (release.format >= 3) {
