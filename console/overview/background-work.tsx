@@ -20,7 +20,7 @@ export function BackgroundWorkCard(): ReactNode {
           <>
             {work.unanswered.length > 0 && (
               <Notice tone="warning" title={`No status from ${work.unanswered.map(id => `broker ${id}`).join(', ')}.`}>
-                Brokers that are not responding or run an older release do not report their background work. Check the broker list below.
+                Brokers that are not responding do not report their background work. Check the broker list below.
               </Notice>
             )}
             <div className="work">

@@ -91,7 +91,7 @@ function SetUser({ name }: { name?: string }): ReactNode {
 
 function DeleteUser({ name }: { name: string }): ReactNode {
   const remove = async (): Promise<string> => {
-    const { warnings = [] } = await api.call('DELETE /users/:user', { user: name })
+    const { warnings } = await api.call('DELETE /users/:user', { user: name })
     return [`Deleted ${name}`, ...warnings].join('. ')
   }
   const description = `${name} will no longer be able to sign in. The user’s ACLs and quotas are not deleted.`

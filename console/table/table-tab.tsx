@@ -38,7 +38,7 @@ export function TableTab({ topic }: { topic: TopicDetail }): ReactNode {
               <Figures table={table} />
               <Readers table={table} />
               <Flaws title="Some message values are missing from the columns." flaws={table.columnFlaws} />
-              <Flaws title="Notice for other programs that use this table." flaws={(table.notices ?? []).map(({ text }) => text)} />
+              <Flaws title="Notice for other programs that use this table." flaws={table.notices.map(({ text }) => text)} />
               <Flaws title="The current-state table differs from its source." flaws={table.currentFlaws} />
               {table.current && <CurrentState table={table} current={table.current} />}
               <FieldsWithoutColumn table={table} />

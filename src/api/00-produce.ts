@@ -34,7 +34,6 @@ export const produce: ApiHandler<ProduceRequest, ProduceResponse> = {
     if (request.transactionalId === null && hasTransactionalBatch(request)) {
       return allFailed(request, KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, context, null)
     }
-    // With this error, a front of 0.5.0 also ends the connection of its client in the end.
     if (followsRefusal(context)) return allFailed(request, KafkaError.NOT_LEADER_OR_FOLLOWER, context, null)
     const call = { request, broker, context }
     const timeoutMs = Math.max(request.timeoutMs, 0)

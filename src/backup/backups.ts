@@ -185,13 +185,7 @@ export async function restore(places: Places, url: string, request: RestoreReque
   erasuresFrom.push({ store, clusterId })
   const { lane, original, ...restored } = await restoreTopic({ ...how, store }, journal, checkpoints, topic)
   if (topic.skipsSchemas === true) warn('the schemas are not compared: ids in the records mean what they mean in this cluster')
-  const brokers = liveIncarnations(journal.state)
-  const [broker] = brokers
-  // A broker without `registry` in its journal record is older than 0.4.0. That is the first release whose erasures can search for records
-  // by fingerprints (hashes) of their keys.
-  const older = brokers.flatMap(({ brokerId, host }) => (host['registry'] === undefined ? [brokerId] : []))
-  if (older.length > 0 && restored.repeated.some(({ searches }) => searches !== undefined))
-    warn(`${topic.name} may not be served until these brokers run 0.4.0 or later, which its erasures need: ${older.join(', ')}`)
+  const [broker] = liveIncarnations(journal.state)
   await wake(broker?.endpoints ?? [])
   if (broker === undefined || !(await isTakenOver(store, lane))) warn('no broker has taken the topic yet; the next one that runs does')
   const reader = new BackupReader(target, saved, env.clock, checkpoints)

@@ -26,7 +26,7 @@ async function run({ api, terminal, show }: Session, { file, dryRun }: { file: s
     throw usageError(`cannot read ${file}: ${messageOf(error)}`)
   })
   const result = await api.call('POST /declarations', { text, dryRun })
-  const { differences, unchanged, notes = [] } = result
+  const { differences, unchanged, notes } = result
   const applied = differences.filter(({ isApplied }) => isApplied).length
   const refused = differences.filter(({ problem }) => problem !== null).length
   const left = differences.length - applied - refused

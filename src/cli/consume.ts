@@ -108,7 +108,7 @@ async function print(session: Session, options: Options, topic: string): Promise
   }
 }
 
-/** Whether the HTTP port can supply schemas. It may not be configured, may refuse the caller, or may belong to an earlier release. */
+/** Whether the HTTP port can supply schemas. It may not be configured, or may refuse the caller. */
 async function canDecode({ api }: Session, topic: string): Promise<boolean> {
   try {
     await api.call('GET /topics/:topic/subject', { topic }, AbortSignal.timeout(PROBE_MS))

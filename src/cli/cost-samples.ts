@@ -28,7 +28,7 @@ interface Samples extends Pick<Observed, 'lacks' | 'unopenedTables'> {
 }
 
 const { clock } = realEnv
-/** The answers of a broker before release 0.6.0, and of one whose API is off or closed to this caller. */
+/** The answers of a broker whose API is off or closed to this caller. */
 const WITHOUT_API = new Set([401, 403, 404])
 
 /**
@@ -60,7 +60,7 @@ async function ofCluster(api: Client): Promise<Samples> {
   const all = { samples: new Map<number, TimedSample>(), lacks: [] as string[], unopenedTables: 0 }
   for (const { id, usage } of answer.brokers) {
     if (usage === null) {
-      all.lacks.push(`Broker ${id} is not counted: it did not respond, or runs an older release.`)
+      all.lacks.push(`Broker ${id} is not counted: it did not respond.`)
       continue
     }
     const { startedAt, sampledAt, storedBytes, zoneBytes, setup, unopenedTables } = usage

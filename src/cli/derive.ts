@@ -139,12 +139,12 @@ async function list({ api, terminal, show }: Session): Promise<void> {
   )
 }
 
-/** Returns null, with a warning, if the caller may not run this check, or if the broker is of 0.5.0 and does not know `alters`. */
+/** Returns null, with a warning, if the caller may not run this check. */
 async function tryAlter({ api, terminal }: Session, alters: string, query: { sql: string }): Promise<DerivedTrial | null> {
   try {
     return await api.call('POST /derived-topic-trials', { ...query, alters })
   } catch (error) {
-    if (!(error instanceof ApiError && (error.code === 'INVALID_INPUT' || error.status === 403))) throw error
+    if (!(error instanceof ApiError && error.status === 403)) throw error
     terminal.warn(`The query could not be checked against ${alters} and the topics derived from it: ${error.message}`)
     return null
   }
@@ -169,7 +169,6 @@ function printTrial({ terminal, show }: Session, trial: DerivedTrial): void {
   for (const warning of trial.warnings) terminal.warn(warning)
 }
 
-/** A broker of 0.4.0 sends no `configs`. */
 function printConfigs(terminal: Terminal, { configs = {} }: Configured): void {
   if (Object.keys(configs).length > 0) terminal.section(['CONFIG', 'VALUE'], Object.entries(configs))
 }
@@ -191,8 +190,7 @@ function printStatus({ terminal, show }: Session, status: DerivedTopic & Configu
     printConfigs(terminal, status)
     if (sql !== null) for (const line of ['', ...sql.trim().split(/\r?\n/)]) terminal.line(line)
   })
-  // A broker of 0.4.0 sends no `warnings`.
-  for (const warning of (status as Partial<DerivedTopic>).warnings ?? []) terminal.warn(warning)
+  for (const warning of status.warnings) terminal.warn(warning)
 }
 
 function printFailures(terminal: Terminal, failures: readonly DerivedFailure[]): void {

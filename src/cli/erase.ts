@@ -108,29 +108,28 @@ function printPreview(terminal: Terminal, topic: string, preview: ErasurePreview
   printNotReached(terminal, preview)
 }
 
-/** The fields have defaults here and in the functions below, because a broker of 0.3.0 does not send them. */
-function printSideEffects(terminal: Terminal, { sideEffects = [] }: Partial<Pick<Erasure, 'sideEffects'>>): void {
+function printSideEffects(terminal: Terminal, { sideEffects }: Pick<Erasure, 'sideEffects'>): void {
   for (const effect of sideEffects) terminal.line(effect)
 }
 
-function printMirrors(terminal: Terminal, { mirrors = [] }: Partial<Pick<Erasure, 'mirrors'>>): void {
+function printMirrors(terminal: Terminal, { mirrors }: Pick<Erasure, 'mirrors'>): void {
   if (mirrors.length > 0)
     terminal.line(`Mirrors that have repeated it: ${mirrors.filter(({ isErased }) => isErased).length} of ${mirrors.length}`)
   for (const { clusterId, link, isErased } of mirrors)
     terminal.line(`- the link ${link} of the cluster ${clusterId}: ${isErased ? 'has its receipt' : 'not yet'}`)
 }
 
-function printDerived(terminal: Terminal, { derived = [] }: Partial<Pick<Erasure, 'derived'>>): void {
+function printDerived(terminal: Terminal, { derived }: Pick<Erasure, 'derived'>): void {
   if (derived.length > 0) terminal.line('Erased in derived topics:')
   for (const { topic, id, records } of derived) terminal.line(`- ${counted(records, 'record')} of ${topic}, with the receipt ${id}`)
 }
 
-function printNotReached(terminal: Terminal, { notReached = [] }: Partial<Pick<Erasure, 'notReached'>>): void {
+function printNotReached(terminal: Terminal, { notReached }: Pick<Erasure, 'notReached'>): void {
   if (notReached.length > 0) terminal.line('Not reached:')
   for (const copy of notReached) terminal.line(`- ${copy}`)
 }
 
-function lastByteText({ lastByte }: Partial<Pick<Erasure, 'lastByte'>>): string {
+function lastByteText({ lastByte }: Pick<Erasure, 'lastByte'>): string {
   const { state = 'unknown', at = null } = lastByte ?? {}
   if (at !== null) return state === 'gone' ? timeText(at)! : `not before ${timeText(at)}, when the bucket lets deleted objects expire`
   return state === 'kept' ? 'never: the bucket keeps versions for good' : 'not known: the bucket may keep deleted objects'

@@ -62,11 +62,8 @@ export function table(command: Command, cli: Cli): void {
 
 async function describe({ api, terminal, json, show }: Session, _: object, topic: string): Promise<void> {
   const found = await api.call('GET /topics/:topic/table', { topic })
-  const { location, freshness } = found
-  // Brokers of earlier releases do not send these fields.
-  const [typing, current, notices] = [found.typing ?? null, found.current ?? null, found.notices ?? []]
-  const pause = found.streamPause ?? null
-  const flaws = (title: string, all: readonly string[] = []) =>
+  const { location, freshness, typing, current, notices, streamPause: pause } = found
+  const flaws = (title: string, all: readonly string[]) =>
     all.length > 0 && { [title]: { text: all.join('. Also, '), style: 'yellow' as const } }
   const preview = json || found.isAttached ? null : await api.call('GET /topics/:topic/table/preview', { topic }).catch(nullIfRefused)
   const waiting = `${counted(freshness.unflushedRecords, 'record')} not in the table yet, for ${secondsText(freshness.lagMs / 1000)}`
@@ -124,7 +121,7 @@ async function describe({ api, terminal, json, show }: Session, _: object, topic
   })
 }
 
-/** Ignores a refused preview. Unlike the description, it needs the right to read records, and brokers before 0.3.0 do not offer it. */
+/** Ignores a refused preview. Unlike the description, it needs the right to read records. */
 function nullIfRefused(error: unknown): null {
   if (error instanceof ApiError) return null
   throw error

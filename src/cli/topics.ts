@@ -235,9 +235,9 @@ async function deleteForGood(api: Session['api'], topic: string, id: string): Pr
     await api.call('DELETE /topics/:topic', { topic })
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'REQUEST_TIMED_OUT') throw error
-    // The store may be full. Brokers before 0.6.0 refuse `force`.
+    // The store may be full.
     const forced = await api.call('DELETE /deleted-topics/:topic', { topic, id, force: true }).catch((later: unknown) => {
-      throw later instanceof ApiError && [400, 404].includes(later.status) ? error : later
+      throw later instanceof ApiError && later.status === 404 ? error : later
     })
     return forced.warnings ?? []
   }
@@ -248,8 +248,7 @@ async function deleteForGood(api: Session['api'], topic: string, id: string): Pr
 async function undelete({ api, terminal, show }: Session, { as, id }: Options, topic: string): Promise<void> {
   const result = await api.call('POST /deleted-topics/:topic/undelete', { topic, as, id })
   show(result, () => terminal.line(`Undeleted the topic ${topic}${result.name === topic ? '' : ` as ${result.name}`}.`))
-  // Brokers before 0.4.0 send no warnings.
-  for (const warning of result.warnings ?? []) terminal.note(warning)
+  for (const warning of result.warnings) terminal.note(warning)
 }
 
 async function purge({ api, terminal, show, confirm }: Session, { id }: Options, topic: string): Promise<void> {

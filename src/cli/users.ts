@@ -81,7 +81,7 @@ async function create(
 
 async function remove({ api, terminal, show, confirm }: Session, _: object, user: string): Promise<void> {
   await confirm(`Delete the user ${user}?`)
-  const { warnings = [] } = await api.call('DELETE /users/:user', { user })
+  const { warnings } = await api.call('DELETE /users/:user', { user })
   show({ deleted: [user] }, () => terminal.line(`Deleted the user ${user}.`))
   for (const warning of warnings) terminal.warn(warning)
 }

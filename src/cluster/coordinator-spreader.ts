@@ -8,12 +8,10 @@ import type { ClusterMember } from '../../storage/cluster/member.ts'
 import { spread } from '../../storage/cluster/plans.ts'
 import type { LedBundles } from '../../storage/engine/led-bundles.ts'
 import type { Env } from '../../storage/env.ts'
-import { reshardingLevel } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId, Resharding } from '../../storage/journal/cluster-changes.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import { SLOTS, firstPartitionAt, internalBundleAt, internalBundles, slotsOf } from '../../storage/journal/internal-bundles.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
-import { brokersBelow } from '../../storage/journal/levels.ts'
 import { keepsShareGroupsWhole } from '../../storage/journal/resharding.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../topics/topic-names.ts'
@@ -89,7 +87,7 @@ export class Spreader {
     const serving = liveIncarnations(state).flatMap(({ incarnation, status }) => (status === 'serving' ? [incarnation] : []))
     if (serving.join() !== this.#brokers) [this.#brokers, this.#changedMs] = [serving.join(), env.clock.monotonic()]
     const steadyMs = env.clock.monotonic() - this.#changedMs
-    if (steadyMs < SPLIT_AFTER_MS || !serving.includes(engine.incarnation) || brokersBelow(state, reshardingLevel).length > 0) return null
+    if (steadyMs < SPLIT_AFTER_MS || !serving.includes(engine.incarnation)) return null
     if (topics.byName(OFFSETS_TOPIC) === null && topics.byName(TRANSACTIONS_TOPIC) === null) return null
     if (serving.length > 1 && 'home' in member.packing) return null
     // A bundle is a range of the `SLOTS` slots over which the partitions of each internal topic are spread. The width, in slots, is a power

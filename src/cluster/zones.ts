@@ -1,7 +1,6 @@
 /** The zones of brokers and clients, and the stand-in of each leader in the other zones (docs/CLUSTERS.md). A broker's zone is its rack. */
 import { hash } from 'node:crypto'
 import { isIP } from 'node:net'
-import { forwardingLevel } from '../../storage/journal/cluster-changes.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { Incarnation } from '../../storage/types.ts'
@@ -149,9 +148,7 @@ export class Zones {
       const able = brokers.filter(
         ({ incarnation, standsIn }) => standsIn === true && state.incarnations.get(incarnation)?.status === 'serving',
       )
-      const isSpread =
-        brokers.some(({ rack }) => this.#isOther(rack ?? null)) &&
-        brokers.every(({ incarnation }) => (state.incarnations.get(incarnation)?.level ?? 0) >= forwardingLevel)
+      const isSpread = brokers.some(({ rack }) => this.#isOther(rack ?? null))
       this.#cached = { state, isSpread, candidates: Map.groupBy(able, ({ rack }) => rack), standIns: new Map() }
     }
     return this.#cached

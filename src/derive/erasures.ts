@@ -169,7 +169,7 @@ export class DerivedErasures {
       ...(isCut && { isCut }),
     }
     await writeOrder(store, { ...facts, clusterId: journal.state.clusterId!, ends, positions, searchedMs, fingerprints, gaps, ...more })
-    await journal.append(now => (now.erasures.has(name.id) ? [] : beginning(now, name)), { signal })
+    await journal.append(now => (now.erasures.has(name.id) ? [] : beginning(name)), { signal })
     log.info({ topic: topic.name, id: name.id, principal: requestedBy, condition: 'source', records: facts.records }, 'erasure begun')
   }
 

@@ -9,7 +9,7 @@ import { describeTransactions } from '../api/65-describe-transactions.ts'
 import { bundlesNamed, coordinatedApis, isListing } from '../api/routing/coordinated.ts'
 import type { Coordinated } from '../api/routing/coordinated.ts'
 import { parkCommit } from '../api/common/parked-commits.ts'
-import { RepeatRequest, repeatable, sendCopy } from '../api/common/repeated-request.ts'
+import { repeatable } from '../api/common/repeated-request.ts'
 import type { TransactionRequest } from '../api/common/repeated-request.ts'
 import { bundleOfTransaction } from '../topics/coordinator-placement.ts'
 import { unanswered } from '../peers/peer-connection.ts'
@@ -18,7 +18,7 @@ import type { RegisteredHandler } from '../server/dispatch.ts'
 import { askEach, listAtAll } from './all-coordinators.ts'
 import type { Lease } from './budget.ts'
 import type { Client } from './client.ts'
-import { HOLD_MS, isWorthRepeating, leaderOf, takesForwardedRequests } from './leader-lookup.ts'
+import { HOLD_MS, isWorthRepeating, leaderOf } from './leader-lookup.ts'
 import type { Job } from './lines.ts'
 import type { Call } from './stream.ts'
 
@@ -30,6 +30,8 @@ const AWAY: ReadonlySet<number> = new Set([
 const AWAY_OR_BUSY: ReadonlySet<number> = new Set([...AWAY, KafkaError.CONCURRENT_TRANSACTIONS])
 /** From this version of EndTxn and TxnOffsetCommit on, each transaction has an epoch of its own (KIP-890). */
 const OWN_EPOCH_SINCE = 5
+/** The highest version that kafkajs has of the requests that can be repeated. */
+const KAFKAJS_VERSION_MAX = 1
 /**
  * These requests get no time limit: a member waits for the rest of its group, whose timeouts the front does not know. The wait still ends
  * if the coordinator dies.
@@ -38,7 +40,7 @@ const REBALANCING: ReadonlySet<string> = new Set(['JoinGroup', 'SyncGroup'])
 
 /** Whether kafkajs hands every refusal of this request to its application. */
 export function isNeverRepeatedByKafkajs({ api }: RegisteredHandler, apiVersion: number): boolean {
-  return repeatable.has(api.key) && apiVersion <= RepeatRequest.versions[1]
+  return repeatable.has(api.key) && apiVersion <= KAFKAJS_VERSION_MAX
 }
 
 /** Returns the function that forwards the requests of this API. */
@@ -72,9 +74,6 @@ export function toCoordinator(handler: RegisteredHandler): (request: unknown, ca
         startMs = await startOf(request as TransactionRequest, call)
         if (startMs === null || client.signal.aborted) return null
       }
-      const coordinator = leaders.of(bundle())?.broker.incarnation
-      if (isCopyable && startMs !== null && coordinator !== undefined && !takesForwardedRequests(broker, coordinator))
-        return await sendCopy(coordinator, { handler, request: request as TransactionRequest, startMs }, broker, context)
       return await client.stream.send(leaderOf(broker, bundle()), call, request, { waitMs, transactionStartMs: startMs })
     }
     const attempt = async (): Promise<boolean> => {

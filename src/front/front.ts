@@ -22,7 +22,6 @@ import type { Shared } from './client.ts'
 import { isNeverRepeatedByKafkajs, toCoordinator } from './coordinator.ts'
 import { forwardFetch } from './fetch.ts'
 import { KafkajsDetector } from './workarounds/kafkajs.ts'
-import { takesForwardedRequests } from './leader-lookup.ts'
 import { Leading } from './workarounds/leading.ts'
 import { Members } from './workarounds/members.ts'
 import type { Forwarder } from './workarounds/members.ts'
@@ -76,8 +75,6 @@ export class Front {
    * kafkajs, and for the order of requests.
    */
   #hasHadPeers = false
-  /** Whether a live broker runs an earlier release, which would show its clients the real leaders, and accepts no forwarded requests. */
-  #hasOldPeers = false
   /** Whether this broker has acted as a stand-in. Like `#hasHadPeers`, it stays true. */
   #hasStoodIn = false
 
@@ -93,7 +90,6 @@ export class Front {
     const check = (): void => {
       const peers = engine.isReadOnly ? [] : liveIncarnations(journal.state).filter(({ incarnation }) => incarnation !== engine.incarnation)
       this.#hasHadPeers ||= peers.length > 0
-      this.#hasOldPeers = peers.some(({ incarnation }) => !takesForwardedRequests(broker, incarnation))
     }
     journal.watch(check)
     check()
@@ -108,10 +104,6 @@ export class Front {
   serve(plain: RegisteredHandler, guard: (handler: RegisteredHandler) => RegisteredHandler): RegisteredHandler {
     const guarded = guard(inOwnTransaction(plain))
     return this.#withView(this.#watchingLibrdkafka(routed(guarded, this.#forwarding(routed(guarded)))))
-  }
-
-  get #isForwarding(): boolean {
-    return this.#hasHadPeers && !this.#hasOldPeers
   }
 
   #watchingLibrdkafka(handler: RegisteredHandler): RegisteredHandler {
@@ -137,11 +129,11 @@ export class Front {
     const broker = this.#broker
     const hasView = (context: RequestContext): boolean => {
       if (!isDirect(context) || isOwn(context)) return false
-      if (context.endpoint.oneAddress !== undefined) return !this.#hasOldPeers
-      if (configView !== undefined) return this.#isForwarding
+      if (context.endpoint.oneAddress !== undefined) return true
+      if (configView !== undefined) return this.#hasHadPeers
       if (!this.#kafkajs.asks(name, context)) return false
-      if (!this.#isForwarding) this.#toldRealIds.add(context.signal)
-      return this.#isForwarding
+      if (!this.#hasHadPeers) this.#toldRealIds.add(context.signal)
+      return this.#hasHadPeers
     }
     return {
       ...handler,
@@ -168,7 +160,7 @@ export class Front {
     if (!routedApis.includes(name)) return null
     const forwarder = this.#members.around(name, toLeaders[name] ?? toCoordinator(handler))
     const isFronted = (context: RequestContext): boolean =>
-      this.#isForwarding && (context.endpoint.oneAddress !== undefined || isOwn(context) || this.#kafkajs.sends(name, context))
+      this.#hasHadPeers && (context.endpoint.oneAddress !== undefined || isOwn(context) || this.#kafkajs.sends(name, context))
     // kafkajs never retries these requests. They need the front even at a single broker, whose coordinator refuses them while it loads.
     const mustSucceed = (context: RequestContext): boolean =>
       quirks.skipsCoordinatorRetries(context) && isNeverRepeatedByKafkajs(handler, context.apiVersion)
@@ -196,7 +188,7 @@ export class Front {
     const rack = api === 'Fetch' ? (request as FetchRequest).rackId : ''
     if (rack !== '') zones.sawRack(context, rack)
     this.#hasStoodIn ||= zones.isRouting
-    return this.#hasStoodIn && this.#isForwarding && (rack === zones.own || zones.ofClient(context) === zones.own)
+    return this.#hasStoodIn && this.#hasHadPeers && (rack === zones.own || zones.ofClient(context) === zones.own)
   }
 
   #clientOf(context: RequestContext): Client {

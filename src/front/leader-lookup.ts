@@ -1,7 +1,6 @@
 /** Decides to which broker a front sends a request, and whether and when it retries. */
 import { KafkaError } from '../../protocol/errors.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
-import { forwardingLevel } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import { backoffMs } from '../../storage/tasks/retry.ts'
@@ -25,12 +24,7 @@ export function bundleOfPartition({ topics }: Broker, name: string | undefined, 
 /** Returns the broker to ask for a bundle. If no other broker can be asked, that is this broker, whose handler then returns the error. */
 export function leaderOf(broker: Broker, bundle: BundleId | null): Incarnation {
   const leader = bundle === null ? undefined : broker.leaders.of(bundle)?.broker.incarnation
-  return leader !== undefined && takesForwardedRequests(broker, leader) ? leader : broker.engine.incarnation
-}
-
-/** False for brokers of earlier releases. */
-export function takesForwardedRequests({ journal }: Broker, incarnation: Incarnation): boolean {
-  return (journal.state.incarnations.get(incarnation)?.level ?? 0) >= forwardingLevel
+  return leader ?? broker.engine.incarnation
 }
 
 /** Whether a request for this bundle, which was refused, may succeed if it is repeated. */

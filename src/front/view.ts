@@ -14,7 +14,7 @@ import { TRANSACTION } from '../api/10-find-coordinator.ts'
 import { BROKER, BROKER_LOGGER } from '../api/common/config-resource.ts'
 import { quirks } from '../server/client-quirks.ts'
 import type { Client } from './client.ts'
-import { HOLD_MS, takesForwardedRequests } from './leader-lookup.ts'
+import { HOLD_MS } from './leader-lookup.ts'
 import { ONE_NODE_ID, coordinatorFor, nodesFor } from './one-node.ts'
 import { sendOnce } from './queries.ts'
 import type { Call } from './stream.ts'
@@ -114,9 +114,7 @@ async function logDirsOfAll(request: unknown, call: Call, client: Client): Promi
   const own = await handle<DescribeLogDirsResponse>(request, call)
   const [directory] = own.results
   if (directory === undefined || (directory.errorCode ?? KafkaError.NONE) !== KafkaError.NONE || broker.leaders.isAlone) return own
-  const others = broker.leaders
-    .brokers()
-    .filter(({ incarnation: to }) => to !== broker.engine.incarnation && takesForwardedRequests(broker, to))
+  const others = broker.leaders.brokers().filter(({ incarnation: to }) => to !== broker.engine.incarnation)
   const theirs = await Promise.all(
     others.map(({ incarnation }) => sendOnce<DescribeLogDirsResponse>(incarnation, request, HOLD_MS, call, client)),
   )

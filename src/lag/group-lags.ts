@@ -43,7 +43,7 @@ export interface LagSources extends ShareCluster {
   readonly waitingConsumers: Pick<WaitingConsumers, 'byGroup'>
 }
 
-/** Asks a leader; null stands for this broker. Resolves to null if it does not answer in time, or runs an earlier release. */
+/** Asks a leader; null stands for this broker. Resolves to null if it does not answer in time. */
 export type AskLeader = (leader: Incarnation | null, questions: readonly Question[]) => Promise<readonly (Answer | null)[] | null>
 
 export interface Lag {

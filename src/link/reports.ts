@@ -48,13 +48,10 @@ export interface SyncReport {
   /** By name of a promoted topic: the offsets that the source has beyond those that were copied. */
   readonly leftBehind: readonly (readonly [string, number])[]
   readonly groups: readonly GroupReport[]
-  /**
-   * The applications (consumers, Kafka Streams or Connect) that use a topic of the link. Absent in reports of releases before 0.4.0, as is
-   * `twins`.
-   */
-  readonly applications?: readonly Application[]
+  /** The applications (consumers, Kafka Streams or Connect) that use a topic of the link. */
+  readonly applications: readonly Application[]
   /** Topics outside the link that both sides have. */
-  readonly twins?: readonly string[]
+  readonly twins: readonly string[]
   /** Null if the link copies no schemas. */
   readonly schemas: SchemaReport | null
 }
@@ -62,8 +59,8 @@ export interface SyncReport {
 export interface LinkReport {
   readonly partitions: readonly PartitionReport[]
   readonly sync: SyncReport | null
-  /** Topics outside the link that clients have tried to create here and were refused. Absent in reports of releases before 0.4.0. */
-  readonly refused?: readonly string[]
+  /** Topics outside the link that clients have tried to create here and were refused. */
+  readonly refused: readonly string[]
 }
 
 /** What a broker has found at the address of a source. */

@@ -57,7 +57,6 @@ export function openLifeline({ clock, signal, ...target }: LifelineOptions): Pro
   socket.once('connect', () => after(HANDSHAKE_MS, giveUp))
   socket.once('secureConnect', () => {
     if (provenKey(socket) !== target.key) return giveUp()
-    if (socket.alpnProtocol !== lifelineProtocol) return timer.cancel()
     socket.once('data', () => {
       signal.removeEventListener('abort', giveUp)
       after(KEEP_ALIVE_MS, keepAlive)

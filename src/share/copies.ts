@@ -141,7 +141,7 @@ export class Copies {
     })
     const request = { journalVersion: journal.state.version, groupId, isForDeadLetters, bundles }
     // `peers` logs the failure. Whatever it is, the copies have to be released.
-    const response = await peers.send(coordinator, ClaimShareState, isForDeadLetters ? 1 : 0, request).catch(() => null)
+    const response = await peers.send(coordinator, ClaimShareState, 1, request).catch(() => null)
     const outdated: Wanted[] = []
     for (const [index, copy] of copies.entries()) {
       const { bundle } = copy.options

@@ -55,7 +55,7 @@ export const StoreShareState = defineApi({
   response: struct({ errorCode: int16 }),
 })
 
-/** From the coordinator to a leader: these share partitions have dead letters to write. A release up to 0.4.0 closes the connection. */
+/** From the coordinator to a leader: these share partitions have dead letters to write. */
 export const ResumeDeadLetters = defineApi({
   key: 1011,
   name: 'ResumeDeadLetters',

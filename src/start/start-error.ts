@@ -1,5 +1,6 @@
 /** Failures of a start. Those whose cause is outside of this program get one sentence that says what to do. */
 import { AddressTakenError } from '../../storage/cluster/own-address.ts'
+import { OldBrokerError, previousRelease } from '../../storage/journal/levels.ts'
 import { schemeOf } from '../../storage/objects/bucket/address.ts'
 import type { BucketScheme } from '../../storage/objects/bucket/address.ts'
 import { NoCredentialsError } from '../../storage/objects/bucket/credential-cache.ts'
@@ -32,6 +33,8 @@ export function explain(error: unknown, config: Config, nameOf: (setting: Settin
   if (error instanceof FoundSilentError || error instanceof ConfigError) return error.message
   if (error instanceof AddressTakenError)
     return `${error.message}: give each broker its own with ${nameOf('advertise')} or advertised.listeners`
+  if (error instanceof OldBrokerError)
+    return `${error.message}: stop all old brokers before you start this release, or first upgrade them to ${previousRelease}`
   if (error instanceof SupersededError) return `${error.message}; find the other one, or stop one of the two`
   const { code, syscall, address, port } = error as { code?: string; syscall?: string; address?: string; port?: number }
   if (syscall !== 'listen' && syscall !== 'getaddrinfo' && syscall !== 'bind') return null

@@ -36,10 +36,10 @@ export function inheritedSettingsMark(config: Config): Host {
   return { settings: 'inherited', ...Object.fromEntries(values.filter(([name, value]) => value !== valueIn({}, name))) }
 }
 
-/** Compares the brokers that serve. Those of releases before 0.7.0 do not name their settings, and are left out. */
+/** Compares the brokers that serve. */
 export function disagreementsIn(state: ClusterState): Disagreement[] {
   const brokers = liveIncarnations(state)
-    .filter(({ status, host }) => status === 'serving' && namesSettings(host))
+    .filter(({ status }) => status === 'serving')
     .toSorted((a, b) => a.brokerId - b.brokerId)
   return names.flatMap(setting => {
     const byValue = Map.groupBy(brokers, ({ host }) => valueIn(host, setting))

@@ -5,11 +5,9 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { ClusterMember } from '../../storage/cluster/member.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Env } from '../../storage/env.ts'
-import { softDeleteLevel } from '../../storage/journal/cluster-changes.ts'
 import { withDerivation } from '../../storage/journal/derivations.ts'
 import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
 import type { Journal, JournalAppendOutcome, JournalProposal } from '../../storage/journal/journal.ts'
-import { brokersBelow, raisesTo } from '../../storage/journal/levels.ts'
 import { attachedLocation, isAttached, newLocation, ownLocation } from '../../storage/journal/locations.ts'
 import { obstacleTo } from '../../storage/journal/obstacles.ts'
 import { collisionKey, lengthOf, topicByName } from '../../storage/journal/state.ts'
@@ -37,11 +35,10 @@ import { inheritedAfter, withGivenFormats } from './inherited-formats.ts'
 import { newTopic, usedTopic } from './new-topic.ts'
 import type { TopicSpec } from './new-topic.ts'
 import { whyNotPublished } from './published-topics.ts'
-import { allowShards } from './shards.ts'
+import { shardsError } from './shards.ts'
 import { canonicalConfigs, configsWithoutEffect, isOwnConfig, topicConfigProblem } from './topic-configs.ts'
 import { topicRules, withDefaults } from './topic-defaults.ts'
 import type { TopicRule } from './topic-defaults.ts'
-import { allowTopic } from './topic-level.ts'
 import { isInternalTopic, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { errorOf, topicError as error } from './topic-outcome.ts'
 import type { TopicError, TopicOutcome } from './topic-outcome.ts'
@@ -159,8 +156,7 @@ export class Topics {
     if (options.validateOnly === true) {
       const built = build(journal.state)
       if ('kind' in built) return built.reason
-      const changes = allowTopic(journal.state, null, built, config)
-      return 'kind' in changes ? changes : { kind: 'ok', topic: built }
+      return shardsError(journal.state, null, built) ?? { kind: 'ok', topic: built }
     }
     const planned = build(journal.state)
     if ('kind' in planned && options.isByUse) return planned.reason
@@ -173,10 +169,10 @@ export class Topics {
       state => {
         const built = build(state)
         if ('kind' in built) return built
-        const raised = allowTopic(state, null, built, config)
-        if ('kind' in raised) return proposalOf(raised)
+        const badShards = shardsError(state, null, built)
+        if (badShards !== null) return proposalOf(badShards)
         const chosen = createdOn(state, built, spec.assignments)
-        return [...raised, ...(chosen ?? [{ type: 'topic-created', topic: built, ...this.#deps.member?.place(built) }])]
+        return chosen ?? [{ type: 'topic-created', topic: built, ...this.#deps.member?.place(built) }]
       },
       options.timeoutMs,
     )
@@ -227,7 +223,7 @@ export class Topics {
     return outcome
   }
 
-  /** With `keepMs`, the topic is soft-deleted and can be undeleted for that long, unless a broker of an earlier release is running. */
+  /** With `keepMs`, the topic is soft-deleted and can be undeleted for that long. */
   async delete(id: TopicId, options: { readonly timeoutMs?: number; readonly keepMs?: number } = {}): Promise<TopicOutcome> {
     const {
       journal,
@@ -237,29 +233,20 @@ export class Topics {
     if (topic === null) return error(KafkaError.UNKNOWN_TOPIC_ID, 'This server does not host this topic ID.')
     const keepMs = topic.internal ? 0 : (options.keepMs ?? 0)
     const untilMs = Math.min(Math.ceil(clock.now() + keepMs), LATEST_DATE_MS)
-    const changes = (state: JournalState): JournalChange[] =>
-      keepMs > 0 && brokersBelow(state, softDeleteLevel).length === 0
-        ? [...raisesTo(state, softDeleteLevel), { type: 'topic-kept', id, untilMs }]
-        : [{ type: 'topic-deleted', id }]
+    const change: JournalChange = keepMs > 0 ? { type: 'topic-kept', id, untilMs } : { type: 'topic-deleted', id }
     const outcome = await appendChange(
       journal,
       clock,
       state => {
         const current = state.topics.get(id)
-        return proposalOf(current === undefined ? notHosted : (errorOf(obstacleTo('delete', current, state)) ?? changes(state)))
+        return proposalOf(current === undefined ? notHosted : (errorOf(obstacleTo('delete', current, state)) ?? [change]))
       },
       options.timeoutMs,
     )
     switch (outcome.kind) {
       case 'appended': {
         this.#deps.engine.syncTopics()
-        const isSoftDeleted = outcome.changes.some(({ type }) => type === 'topic-kept')
-        this.#deps.log.info(
-          { topic: topic.name, id, ...(isSoftDeleted && { keptUntil: new Date(untilMs).toISOString() }) },
-          'topic deleted',
-        )
-        if (keepMs > 0 && !isSoftDeleted)
-          this.#deps.log.warn({ topic: topic.name }, 'a deleted topic is not kept, because a broker of an earlier release lives')
+        this.#deps.log.info({ topic: topic.name, id, ...(keepMs > 0 && { keptUntil: new Date(untilMs).toISOString() }) }, 'topic deleted')
         return { kind: 'ok', topic }
       }
       case 'refused':
@@ -303,10 +290,10 @@ export class Topics {
         )
       }
       const grown = { ...topic, partitions: count }
-      const raised = allowShards(state, topic, grown)
-      if ('kind' in raised) return raised
+      const badShards = shardsError(state, topic, grown)
+      if (badShards !== null) return badShards
       const badList = assignments === null ? null : addedListsProblem(state, grown, assignments, this.#deps.engine.lane.brokerId)
-      return badList ?? [...raised, ...addedOn(state, grown, assignments, ownerAfter(growth))]
+      return badList ?? addedOn(state, grown, assignments, ownerAfter(growth))
     }
     const early = build(journal.state)
     if ('kind' in early) return early
@@ -350,10 +337,10 @@ export class Topics {
       const growth = { before: lengthOf(topic.configs), after: lengthOf(own), ownerBefore: topic.configsOwner, owner: options.owner }
       const tooMuch = configsGrowthProblem(state, growth)
       if (tooMuch !== null) return error(KafkaError.POLICY_VIOLATION, tooMuch)
-      const raised = allowTopic(state, topic, withConfigs(topic, own), this.#deps.config)
-      if ('kind' in raised) return raised
+      const badShards = shardsError(state, topic, withConfigs(topic, own))
+      if (badShards !== null) return badShards
       const inherited = inheritedAfter(topic, own, this.#deps.config)
-      return [...raised, { type: 'topic-configs-set', id: topic.id, configs: own, ...inherited, ...ownerAfter(growth) }]
+      return [{ type: 'topic-configs-set', id: topic.id, configs: own, ...inherited, ...ownerAfter(growth) }]
     }
     const early = build(journal.state)
     if ('kind' in early) return early

@@ -41,12 +41,12 @@ export const AdmitWrites = defineApi({
 
 /**
  * From the coordinator to a leader: the markers of a transaction whose decision is durable. A split topic is named once for each shard. The
- * response has the topics in the same order. Brokers below the journal level that allows split topics (`shardsLevel`) know only version 0.
+ * response has the topics in the same order.
  */
 export const DeliverMarkers = defineApi({
   key: 1001,
   name: 'DeliverMarkers',
-  versions: [0, 1],
+  versions: [1, 1],
   flexible: Infinity,
   request: struct({
     journalVersion: int64,
@@ -56,7 +56,7 @@ export const DeliverMarkers = defineApi({
     decision: int64,
     committed: boolean,
     bumpsEpoch: boolean,
-    decidedMs: int64.since(1).default(-1),
+    decidedMs: int64,
     topics: array(struct({ topicId: topicUuid, leaderEpoch: int32, partitions: array(int32) })),
   }),
   response: struct({ topics: outcomes }),

@@ -136,7 +136,7 @@ async function send(cluster: AdmissionAccess, request: Request): Promise<Respons
   const to = cluster.leaders.of(bundleOfTransaction(cluster, request.transactionalId))?.broker.incarnation
   if (to === undefined) return null
   if (to === cluster.engine.incarnation) return admitWrites(cluster, request)
-  return cluster.peers.send(to, AdmitWrites, request.startMs === ANY_START ? 0 : 1, request, ATTEMPT_MS).catch(unanswered)
+  return cluster.peers.send(to, AdmitWrites, 1, request, ATTEMPT_MS).catch(unanswered)
 }
 
 function overtakes({ topics, producerId }: FirstBatches): boolean {

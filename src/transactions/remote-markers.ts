@@ -5,7 +5,6 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
-import { shardsLevel } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { formerlyNamed, storedTopic } from '../../storage/journal/soft-deleted-topics.ts'
@@ -57,8 +56,7 @@ export function clusterTargets(cluster: MarkerAccess): MarkerTargets {
 }
 
 /** Handles DeliverMarkers. Resolves when the markers are durable. */
-export async function receiveMarkers(cluster: MarkerAccess, { journalVersion, topics, decidedMs, ...rest }: Request): Promise<Response> {
-  const marker = decidedMs < 0 ? rest : { ...rest, decidedMs }
+export async function receiveMarkers(cluster: MarkerAccess, { journalVersion, topics, ...marker }: Request): Promise<Response> {
   // Read the journal up to the sender's version first. After that, this broker no longer asks an earlier coordinator, for which the
   // transaction may still be open.
   if (!(await catchUp(cluster, journalVersion))) return { topics: topics.map(() => ({ errorCode: KafkaError.NOT_LEADER_OR_FOLLOWER })) }
@@ -162,8 +160,7 @@ function existing(topic: TopicRecord, partitions: ReadonlySet<number>): number[]
 
 function send(cluster: MarkerAccess, to: Incarnation, request: Request): Promise<Response | null> {
   if (to === cluster.engine.incarnation) return receiveMarkers(cluster, request)
-  const level = cluster.journal.state.incarnations.get(to)?.level ?? shardsLevel
-  return cluster.peers.send(to, DeliverMarkers, level < shardsLevel ? 0 : 1, request).catch(unanswered)
+  return cluster.peers.send(to, DeliverMarkers, 1, request).catch(unanswered)
 }
 
 function writable({ topics }: ClusterAccess, name: string): TopicRecord | null {

@@ -11,11 +11,7 @@ import { brokerLimit } from '../runtime/container-use.ts'
 
 const GIB = 1024 ** 3
 export const JOURNAL_POLL_MS = 2000
-/**
- * For `journal.retention.ms=auto`. The journal level is raised for trimming only after many entries, so a cluster with few changes can
- * still roll back to the previous release.
- */
-const AUTO_JOURNAL_TRIM = { retentionMs: 600_000, raiseAfterEntries: 1000 }
+const AUTO_JOURNAL_RETENTION_MS = 600_000
 const FLUSH_RETRY_MS = 2000
 /** The first records of a topic are flushed after this time, whatever `table.flush.interval.ms` is, so that an early query finds them. */
 const FLUSH_INTERVAL_MIN_MS = 1000
@@ -60,7 +56,7 @@ export function engineOptions(
     ...(retention.bytesMax > 0 ? { laneRetention: retention } : {}),
     checkpointIntervalMs: config['lane.checkpoint.interval.ms'],
     journalPollMs: JOURNAL_POLL_MS,
-    journalTrim: journalMs === 'auto' ? AUTO_JOURNAL_TRIM : { retentionMs: journalMs, raiseAfterEntries: 0 },
+    journalTrim: { retentionMs: journalMs === 'auto' ? AUTO_JOURNAL_RETENTION_MS : journalMs },
     cacheBytes: config['cache.bytes'],
     memoryScale: scale,
     producerExpirationMs: config['producer.id.expiration.ms'],

@@ -1,7 +1,6 @@
 /** Connects the measurement of lag to the leaders of partitions and to the metrics. */
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import type { Broker } from '../api/common/services.ts'
-import { takesForwardedRequests } from '../front/leader-lookup.ts'
 import { AskReport } from '../http/api/broker/report-request.ts'
 import { GroupLags } from '../lag/group-lags.ts'
 import { RecordTimes } from '../lag/record-times.ts'
@@ -19,7 +18,6 @@ export function openLags(broker: Broker): { groupLags: GroupLags; recordTimes: R
       const answers = await withTimeout(env.clock, TIMEOUT_MS, recordTimes.answer(questions))
       return Array.isArray(answers) ? answers : null
     }
-    if (!takesForwardedRequests(broker, leader)) return null
     const request = { name: 'recordTimes', argument: JSON.stringify(questions) }
     const response = await peers.send(leader, AskReport, 0, request, TIMEOUT_MS, request.name).catch(unanswered)
     return response && (JSON.parse(new TextDecoder().decode(response.json)) as (Answer | null)[] | null)

@@ -125,7 +125,7 @@ async function awaitedBrokers({ digest }: Copy, admin: Admin): Promise<string | 
   await loadInSlices(parts.broker.env.clock, import.meta.url, '../http/api/broker/reports.ts')
   const answers = await (await import('../http/api/broker/reports.ts')).askAll(parts, 'declarations')
   const others = answers.flatMap(({ broker: { brokerId }, report }) => {
-    const cause = report === null ? 'no answer, or an earlier release' : report === '' ? 'no valid file' : 'other content'
+    const cause = report === null ? 'no answer' : report === '' ? 'no valid file' : 'other content'
     return report === digest ? [] : [`broker ${brokerId} (${cause})`]
   })
   return others.length === 0 ? null : `the same declarations.file on ${others.join(', ')}`

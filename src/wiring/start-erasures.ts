@@ -3,7 +3,6 @@ import { expireFingerprints, unreachedCopies } from '../../storage/backup/erased
 import type { ErasureOrder } from '../../storage/erasure/documents.ts'
 import { driveErasures } from '../../storage/erasure/driver.ts'
 import type { ErasureDriverParts } from '../../storage/erasure/driver.ts'
-import { erasuresLevel } from '../../storage/journal/erasures.ts'
 import { deleteStraysOfRetired } from '../../storage/lane/strays.ts'
 import { removeTemps } from '../../storage/objects/directory-store.ts'
 import { fullAddress } from '../../storage/objects/open-store.ts'
@@ -67,7 +66,7 @@ function fingerprintSweeps({ journal, engine, env }: Broker): Duty {
     delayMs: SWEEP_MS,
     retryMs: 60_000,
     begin: () => async () => {
-      if (journal.state.level >= erasuresLevel) await expireFingerprints(engine.store, journal.state, env.clock.now())
+      await expireFingerprints(engine.store, journal.state, env.clock.now())
       return { restMs: SWEEP_MS }
     },
   }

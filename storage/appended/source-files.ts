@@ -14,7 +14,6 @@ import { hasTemplateColumn, valueFieldsOf } from '../delta/value-columns.ts'
 import type { CommittedFile } from '../flush/committed-files.ts'
 import { fileStats } from '../flush/file-stats.ts'
 import { assertLed } from '../flush/table-position.ts'
-import { schemasLevel } from '../journal/cluster-changes.ts'
 import { shardBlock } from '../journal/shards.ts'
 import { timestampMsMax } from '../limits.ts'
 import { inputsOf, rangesOf, writeFile } from '../maintenance/rewriting.ts'
@@ -240,8 +239,6 @@ export class SourceFiles {
     const { parquet, options } = this.#deps
     const { metadata, layout } = shard.table.snapshot
     const { value } = source.schemas
-    // A broker of an older release would print the template of a schema as JSON.
-    const takesTemplates = value === null || (await this.#deps.reachLevel(schemasLevel))
     const schema = value === null ? undefined : { ...value, columns: valueFieldsOf(metadata) }
     const encoding = { fields: columnsOf(shard).values, schema, sharesFiles: layout.sharesFiles, compression: options.parquetCompression }
     const request = { ...source.placement, ...encoding, file: source.input, timestampMs: source.timestampMs }
@@ -253,7 +250,7 @@ export class SourceFiles {
         rowGroup,
         shardWidth: shardBlock(shard.record),
         nextOffsets,
-        hasTemplates: takesTemplates && hasTemplateColumn(shard.table.snapshot.metadata),
+        hasTemplates: hasTemplateColumn(shard.table.snapshot.metadata),
       })
       const { misfits } = numbered
       if (misfits.rows > 0)

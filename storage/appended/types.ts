@@ -90,8 +90,6 @@ export interface AppendedObserver {
 export interface AppendedDependencies extends RewriterDependencies {
   readonly parquet: RewriterDependencies['parquet'] & Pick<ParquetCodec, 'countNewRows' | 'numberRows' | 'offsetRange'>
   readonly layouts: Pick<SchemaLayouts, 'byRef' | 'latest'>
-  /** Raises the cluster's journal level to `level` if possible. Returns whether the cluster has that level. */
-  readonly reachLevel: (level: number) => Promise<boolean>
   readonly observer: AppendedObserver | undefined
   readonly shardsOf: (shard: AppendedShard) => Shards<AppendedCalls>
   readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void

@@ -9,16 +9,15 @@ import { loadTable, withoutColumnStats } from '../delta/load.ts'
 import { guidOf, topicIdProperty } from '../delta/schema.ts'
 import type { Env } from '../env.ts'
 import type { ErasureOrder } from '../erasure/documents.ts'
-import { clusterLevel, trimLevel } from '../journal/cluster-changes.ts'
+import { clusterLevel } from '../journal/cluster-changes.ts'
 import { bundlesOf, liveIncarnations, noLeader } from '../journal/cluster-state.ts'
 import { journalFormat } from '../journal/entries.ts'
 import type { JournalChange, TopicRecord } from '../journal/entries.ts'
-import { erasuresLevel } from '../journal/erasures.ts'
 import type { RunningErasure } from '../journal/erasures.ts'
 import { internalBundles } from '../journal/internal-bundles.ts'
 import type { Journal } from '../journal/journal.ts'
 import { storedTopics } from '../journal/soft-deleted-topics.ts'
-import { brokersBelow, raisesTo } from '../journal/levels.ts'
+import { oldBrokers, previousRelease, raisesTo } from '../journal/levels.ts'
 import { isMirror } from '../journal/links.ts'
 import type { LinkRecord } from '../journal/links.ts'
 import { attachedLocation, isAttached, ownLocation } from '../journal/locations.ts'
@@ -120,7 +119,7 @@ export async function restoreCluster(restore: Restore): Promise<RestoredErasures
   const [clusterId, commitId, atMs] = [env.uuid(), env.uuid(), env.clock.now()]
   const repeated = await later.write(store, clusterId)
   const begins = { step: 'rows', stepVersion: version, stepMs: Math.floor(atMs), lanes: [] } as const
-  const level = Math.max(old.level, repeated.length > 0 ? erasuresLevel : trimLevel)
+  const level = clusterLevel
   const leadership = { leader: noLeader, epoch: version, hops: [{ incarnation: version, epoch: version }] }
   const state: JournalState = {
     ...old,
@@ -170,13 +169,13 @@ export async function restoreTopic(
   const original = topicByName(old, from) ?? [...old.softDeletedTopics.values()].findLast(deleted => deleted.deletion.name === from)
   if (original === undefined || original.internal) throw new BackupError(`the backup ${backup.id} has no topic ${from}`)
   const later = await findLaterErasures(restore, { contents, state: old, partitions }, [original])
-  const level = Math.max(old.level, later.repetitions.size > 0 ? erasuresLevel : 0)
   const refusalOf = (state: JournalState): string | null => {
     const taken = state.topicNamesByCollisionKey.get(collisionKey(name))
     // A declared topic that is purged is created again at once.
     if (taken !== undefined) return `the topic ${taken} exists; choose another name with --as, or delete that topic without --purge`
-    const [behind] = state.level < level ? brokersBelow(state, level) : []
-    return behind === undefined ? null : `broker ${behind} runs a release that is older than the backup or its erasures`
+    const [older] = oldBrokers(state)
+    if (older === undefined) return null
+    return `broker ${older.brokerId} is of a release before ${previousRelease}; stop it if it runs, and start a broker of this release first`
   }
   const refusal = refusalOf(journal.state)
   if (refusal !== null) throw new BackupError(refusal)
@@ -231,7 +230,7 @@ export async function restoreTopic(
       if (reason !== null || state.version + 1 !== incarnation) return { kind: 'refused', reason }
       const to = liveIncarnations(state).map(broker => broker.incarnation)
       return [
-        ...raisesTo(state, level),
+        ...raisesTo(state, clusterLevel),
         { type: 'incarnation-started', brokerId: lane.brokerId, host: { backup: backup.id, topic: from }, level: clusterLevel },
         { type: 'incarnation-serving', incarnation },
         { type: 'topic-created', topic, leader: incarnation, shardLeaders: shardIdsOf(topic).map(() => incarnation) },

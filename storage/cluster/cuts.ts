@@ -25,7 +25,7 @@ export interface CutsConfig extends MemberContext {
   readonly onPulse: () => void
 }
 
-/** Marks a broker that sends pulses, as an entry in the `host` of its incarnation, which earlier releases preserve. */
+/** An entry in the `host` of an incarnation. Release 0.10.0 sends pulses only to brokers that have it. */
 export const pulsesMark = { pulses: 'true' } as const
 
 export const PULSE_MS = 1000
@@ -83,7 +83,7 @@ export class Cuts {
     return [...this.#contacts.values()].flatMap(({ peer, route }) => (route === 'store' ? [peer] : []))
   }
 
-  /** Undefined if the peer's release sends no pulses. */
+  /** Undefined if the peer is starting, or is not live. */
   contactWith(peer: Incarnation): Readonly<Contact> | undefined {
     return this.#contacts.get(peer)
   }
@@ -93,7 +93,7 @@ export class Cuts {
     const { journal, incarnation } = this.#deps
     if (journal.state.incarnations.get(incarnation)?.status === 'starting') return
     const before = this.#contacts
-    const peers = listeningPeers(journal.state, incarnation).filter(({ host }) => host['pulses'] === pulsesMark.pulses)
+    const peers = listeningPeers(journal.state, incarnation)
     this.#contacts = new Map(peers.map(peer => [peer.incarnation, before.get(peer.incarnation) ?? new Contact(peer)]))
     for (const peer of peers) this.#contacts.get(peer.incarnation)!.peer = peer
     if (this.#isResting) this.#alarm.ring()

@@ -24,6 +24,7 @@ import { JournalFollower } from './journal-follower.ts'
 import { LaneWitness } from './lane-witness.ts'
 import { Loads } from './loads.ts'
 import { Mover } from './mover.ts'
+import { refuseOldPeers } from './old-peers.ts'
 import { claimAddresses } from './own-address.ts'
 import { packsMark } from './packing.ts'
 import type { Packing } from './packing.ts'
@@ -85,7 +86,7 @@ export class ClusterMember {
       durableSeqOf: peer => this.#witness.durableSeqOf(peer),
       onRegistered: ({ incarnation, brokerId }) => {
         this.#begin(incarnation, brokerId, journalPollMs)
-        return this.#claimAddresses(signal)
+        return this.#checkPeers(signal)
       },
       onFenced: reason => {
         this.close()
@@ -93,7 +94,7 @@ export class ClusterMember {
       },
     }
     try {
-      const marks = { ...(this.#deps.options.packs === true && packsMark), ...(this.#deps.network !== undefined && pulsesMark) }
+      const marks = { ...(this.#deps.options.packs === true && packsMark), ...pulsesMark }
       this.#engine = await StorageEngine.start(joining, { ...host, ...marks }, signal)
     } catch (error) {
       this.close()
@@ -323,11 +324,12 @@ export class ClusterMember {
   }
 
   /** A process that is refused leaves the cluster at once, so that the others need not wait for its session timeout. */
-  async #claimAddresses(giveUp?: AbortSignal): Promise<void> {
+  async #checkPeers(giveUp?: AbortSignal): Promise<void> {
     const { env, journal } = this.#deps
     const { context } = this.#parts!
     try {
       const signal = AbortSignal.any([context.signal, giveUp ?? context.signal])
+      await refuseOldPeers(context, signal)
       await confirmSameStore(context, signal)
       await claimAddresses(context, signal)
     } catch (error) {

@@ -7,9 +7,7 @@ import { Alarm } from '../tasks/alarm.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import type { JournalChange, TopicRecord } from '../journal/entries.ts'
-import { brokersBelow } from '../journal/levels.ts'
 import { obstacleInRecord, obstacleTo } from '../journal/obstacles.ts'
-import { levelToReshard } from '../journal/resharding.ts'
 import { shardCount, shardWidth, topicOfShard } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { DutyStatus } from '../tasks/duties.ts'
@@ -126,9 +124,7 @@ export class Resharder {
   async #followTraffic(): Promise<void> {
     const { env, journal, unfit } = this.#deps
     const nowMs = (this.#checkedMs = env.clock.monotonic())
-    const { steady, quietMs, ...seen } = this.#observe(nowMs)
-    const isKnownToAll = (topic: TopicRecord): boolean => brokersBelow(journal.state, levelToReshard(topic)).length === 0
-    const [busy, quiet] = [seen.busy.filter(({ topic }) => isKnownToAll(topic)), seen.quiet.filter(isKnownToAll)]
+    const { steady, quietMs, busy, quiet } = this.#observe(nowMs)
     this.#mayJoin = quiet.length > 0
     if (busy.length + quiet.length === 0) return
     const reports = await this.#readTraffic()

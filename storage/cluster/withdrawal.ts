@@ -82,7 +82,7 @@ export class Withdrawal {
     let hasLasted = false
     for (const { incarnation, session = options.session } of servingPeers(state, own)) {
       const { read, route, missed = 0 } = cuts.contactWith(incarnation) ?? {}
-      // A peer of an earlier release, or a silent one, may be on either side.
+      // A silent peer may be on either side.
       if (!read || env.clock.monotonic() - read.renewedMs > FRESH_INTERVALS * session.intervalMs + PULSE_MS) return false
       sides.push({ incarnation, unheard: [], hasClients: false, ...read.hearing })
       hasLasted ||= route === 'store' && missed * PULSE_MS >= options.session.timeoutMs

@@ -2,17 +2,14 @@
  * Lets the lane skip a segment whose key the store has locked (ADR 161). If a host of MinIO fails during a write, its lock on the key stays
  * for one to two minutes, and neither this broker nor a successor can use that number.
  *
- * The first skip raises the journal level, so it needs good evidence. A key counts as locked if three more writes of it get no answer,
- * while writes of the same size to new keys succeed before and after each of them. A write that is only slow holds the lock on its key
- * too, so one that has not failed gets more time. The skip must come before a peer fences this broker as stuck, because the fence
- * needs the locked key (ADR 210).
+ * A key counts as locked if three more writes of it get no answer, while writes of the same size to new keys succeed before and after each
+ * of them. A write that is only slow holds the lock on its key too, so one that has not failed gets more time. The skip must come before a
+ * peer fences this broker as stuck, because the fence needs the locked key (ADR 210).
  */
 import type { Env } from '../env.ts'
-import { skipsLevel } from '../journal/cluster-changes.ts'
 import { isLive, liveIncarnations, skipsOf } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
 import type { Journal, JournalAppendOutcome } from '../journal/journal.ts'
-import { brokersBelow, raisesTo } from '../journal/levels.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { LaneWriter } from '../lane/lane-writer.ts'
 import type { RepeatedWrite } from '../lane/pending-segment.ts'
@@ -137,7 +134,7 @@ export class LockedSegments {
   /** Depends on the state alone, so that a repeated append cannot decide against an entry that is still on its way. */
   #maySkip(state: JournalState): boolean {
     const { lane } = this.#deps.writer
-    return isLive(state, lane.incarnation) && brokersBelow(state, skipsLevel).length === 0 && skipsOf(state, lane).length < SKIPS_MAX
+    return isLive(state, lane.incarnation) && skipsOf(state, lane).length < SKIPS_MAX
   }
 
   /** Returns whether the journal has the skip. Tries until that is known, and rejects if the engine ends first. */
@@ -146,7 +143,7 @@ export class LockedSegments {
     const { incarnation } = writer.lane
     const isIn = (state: JournalState): boolean => isSkipped(range.fromSeq, skipsOf(state, writer.lane))
     const changes = (state: JournalState): JournalChange[] =>
-      isIn(state) || !this.#maySkip(state) ? [] : [...raisesTo(state, skipsLevel), { type: 'lane-skipped', incarnation, ...range }]
+      isIn(state) || !this.#maySkip(state) ? [] : [{ type: 'lane-skipped', incarnation, ...range }]
     const append = (): Promise<JournalAppendOutcome<never>> => journal.append(changes, { signal: scope.signal })
     // The state proves nothing for a fenced incarnation, because the journal forgets its skips when it retires it.
     while ((await this.#attempt(append))?.kind !== 'appended' || !isLive(journal.state, incarnation)) {

@@ -1,6 +1,4 @@
 /** The tasks that an engine repeats until it stops. */
-import { trimLevel } from '../journal/cluster-changes.ts'
-import { reachLevel } from '../journal/levels.ts'
 import { JournalTrimmer } from '../journal/trimmer.ts'
 import type { JournalTrimOptions } from '../journal/trimmer.ts'
 import { hasBecomeDirty } from '../maintenance/jobs/key-compaction.ts'
@@ -37,15 +35,13 @@ export function journalTrimDuty(
   options: JournalTrimOptions,
 ): Duty {
   const trimmer = new JournalTrimmer(store, options)
-  const raiseAt = journal.state.version + options.raiseAfterEntries
   let dueMs = -Infinity
   return {
     kind: 'journal-trim',
     // Each attempt may write a snapshot.
     retryMs: options.retentionMs / 30,
-    begin: term => async () => {
+    begin: () => async () => {
       if (clock.monotonic() >= dueMs) {
-        if (journal.state.version >= raiseAt) await reachLevel(journal, trimLevel, term.signal)
         await trimmer.trim(journal.state)
         dueMs = clock.monotonic() + options.retentionMs
       }

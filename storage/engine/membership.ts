@@ -1,15 +1,16 @@
 /** What a process writes to the journal about itself: that it has started, serves, and has stopped. */
-import { clusterLevel, laneStoresLevel, leadersLevel } from '../journal/cluster-changes.ts'
+import { clusterLevel, leadersLevel } from '../journal/cluster-changes.ts'
 import { isLive } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
-import type { Journal } from '../journal/journal.ts'
-import { brokersBelow, raisesTo } from '../journal/levels.ts'
+import type { Journal, JournalAppendOutcome } from '../journal/journal.ts'
+import { OldBrokerError, oldBrokers, raisesTo } from '../journal/levels.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { LaneId } from '../lane/types.ts'
 import type { Incarnation } from '../types.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
-import { LaneStoreError } from '../recovery/lane-store-label.ts'
 import { SupersededError } from '../recovery/recovery.ts'
+
+type Appended = Extract<JournalAppendOutcome<never>, { kind: 'appended' }>
 
 const AUTO_IDS_FROM = 1000
 
@@ -26,37 +27,35 @@ export function nodeIdOf(wanted: number | 'auto', { version, incarnations }: Jou
 }
 
 /**
- * Registers this process in the journal, and returns its id and new incarnation. Creates the cluster, or raises its level, if necessary.
- * Throws StoreErrors, LaneStoreError, and an Error if the signal aborts.
+ * Registers this process in the journal, and returns its id and new incarnation. Creates the cluster if necessary. Afterwards the journal
+ * has `clusterLevel`. Throws StoreErrors, OldBrokerError, and an Error if the signal aborts.
  */
 export async function register(
   { env, journal, options, registration, onRegistered }: EngineDependencies,
   host: Readonly<Record<string, string>>,
   signal?: AbortSignal,
 ): Promise<LaneId> {
-  const changes = (state: JournalState): JournalChange[] => [
+  const append = async (changes: (state: JournalState) => JournalChange[]): Promise<Appended> => {
+    const outcome = await journal.append(changes, signal === undefined ? {} : { signal })
+    if (outcome.kind !== 'appended') throw new Error(`the broker could not register in the journal: ${outcome.kind}`)
+    return outcome
+  }
+  const raises = (state: JournalState): JournalChange[] => (oldBrokers(state).length === 0 ? raisesTo(state, clusterLevel) : [])
+  const { changes, version } = await append(state => [
     ...(state.clusterId === null ? [{ type: 'cluster-created' as const, clusterId: env.uuid() }] : []),
-    ...(state.level < leadersLevel ? [{ type: 'level-raised' as const, level: leadersLevel }] : []),
+    // The raise from level 1 fences all brokers.
+    ...(state.level < leadersLevel ? raisesTo(state, clusterLevel) : raises(state)),
     { type: 'incarnation-started', brokerId: nodeIdOf(options.nodeId, state), host, level: clusterLevel, ...registration },
-    ...(registration?.laneStore === undefined ? [] : raisesForLaneStore(state, nodeIdOf(options.nodeId, state))),
-  ]
-  const outcome = await journal.append(changes, signal === undefined ? {} : { signal })
-  if (outcome.kind !== 'appended') throw new Error(`the broker could not register in the journal: ${outcome.kind}`)
-  const { brokerId } = outcome.changes.find(change => change.type === 'incarnation-started')!
-  const lane = { brokerId, incarnation: outcome.version }
+  ])
+  const lane = { brokerId: changes.find(change => change.type === 'incarnation-started')!.brokerId, incarnation: version }
   await onRegistered?.(lane)
+  // The old brokers that prevented the raise were replaced by this start, or found dead in `onRegistered`.
+  while (journal.state.level < clusterLevel) {
+    const [old] = oldBrokers(journal.state)
+    if (old !== undefined) throw new OldBrokerError(old)
+    await append(raises)
+  }
   return lane
-}
-
-/**
- * Returns the level raises that a lane store needs: an earlier release would look for the lane in the main store and find it empty. They
- * come after the start in the same journal entry, because the start fences a predecessor that runs such a release.
- */
-function raisesForLaneStore(state: JournalState, own: number): JournalChange[] {
-  const older = state.level < leadersLevel ? [] : brokersBelow(state, laneStoresLevel).filter(id => id !== own)
-  if (older.length > 0)
-    throw new LaneStoreError(`the brokers ${older.join(', ')} run a release without lane.store: upgrade all brokers before you set it`)
-  return raisesTo({ ...state, level: Math.max(state.level, leadersLevel) }, laneStoresLevel)
 }
 
 /** Must succeed before the process acknowledges anything. Throws like `register`, and SupersededError. */

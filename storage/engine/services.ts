@@ -4,7 +4,6 @@ import { TablePolls } from '../appended/table-polls.ts'
 import { CommittedFileCache } from '../flush/committed-files.ts'
 import { DataFiles } from '../flush/data-files.ts'
 import { FlushQueue } from '../flush/flush-schedule.ts'
-import { reachLevel } from '../journal/levels.ts'
 import { MaintenanceBudget } from '../maintenance/scheduler.ts'
 import { partitionedLayout } from '../old-formats/partitioned-tables.ts'
 import { PatientLookup } from '../schemas/patient-lookup.ts'
@@ -19,7 +18,6 @@ import { LostTables } from '../shard/repair/lost-tables.ts'
 import type { RepairDependencies } from '../shard/repair/repaired-shard.ts'
 import type { ShardServices } from '../shard/shard-services.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
-import { withFieldIds } from './field-id-codec.ts'
 
 /** Tables that are created at once: each takes two requests to the store. */
 const CREATIONS_AT_ONCE = 32
@@ -34,9 +32,8 @@ const BACKLOG_OF_CACHE = 3 / 4
 const BACKLOG_BYTES_MIN = 64 * 1024 * 1024
 
 export function createServices(deps: EngineDependencies, engine: OfEngine): ShardServices {
-  const { env, store, journal, workers, checkpoints, options, observer } = deps
+  const { env, store, journal, workers: parquet, checkpoints, options, observer } = deps
   const { scope, shardsOf, lanes } = engine
-  const parquet = withFieldIds(workers, journal, scope.signal)
   const warn = observer.warn.bind(observer)
   const flushing = { env, store, parquet, shardsOf, options: options.flush, observer: observer.flush }
   const files = new DataFiles({ ...flushing, readLane: refs => engine.host.readLane(refs) })
@@ -50,8 +47,7 @@ export function createServices(deps: EngineDependencies, engine: OfEngine): Shar
   scope.defer(() => schemaJobs.close())
   scope.defer(() => validation.close())
   const layouts = new SchemaLayouts({ lookup: schemas, patience, jobs: schemaJobs, warn })
-  const ofSchemas = { layouts, reachLevel: (level: number) => reachLevel(journal, level, scope.signal) }
-  const appended = { ...flushing, ...ofSchemas, observer: observer.appended, warn, slots: new Slots(HAND_OVERS_AT_ONCE) }
+  const appended = { ...flushing, layouts, observer: observer.appended, warn, slots: new Slots(HAND_OVERS_AT_ONCE) }
   const polls = new TablePolls(env.clock, options.tablePollsPerSecond ?? POLLS_PER_SECOND, scope, options.untouchedTablePollMs)
   const repair = { env, store, parquet, files, appended, lanes, warn, signal: scope.signal }
   return {

@@ -6,13 +6,10 @@ import { OUTDATED_MS, REPLACEABLE_MS } from '../delta/recent-commits.ts'
 import type { Env } from '../env.ts'
 import type { Shards } from '../flush/shard-calls.ts'
 import type { JournalChange } from '../journal/entries.ts'
-import { erasuresLevel } from '../journal/erasures.ts'
 import type { ErasureProgress, RunningErasure } from '../journal/erasures.ts'
 import type { Journal } from '../journal/journal.ts'
 import { storedTopic } from '../journal/soft-deleted-topics.ts'
-import { raisesTo } from '../journal/levels.ts'
 import { firstShardId, possibleShardIds } from '../journal/shards.ts'
-import type { JournalState } from '../journal/state.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { parcelPrefix, quarantinePrefix } from '../paths.ts'
@@ -84,12 +81,9 @@ function dutyOf(parts: ErasureDriverParts, id: Uuid): Duty {
   }
 }
 
-/**
- * The journal changes that begin an erasure whose *order*, the object that says which records to erase, is in the store. All live brokers
- * must understand `erasuresLevel`.
- */
-export function beginning(state: JournalState, { id, topicId }: ErasureName): JournalChange[] {
-  return [...raisesTo(state, erasuresLevel), { type: 'erasure-begun', id, topicId }]
+/** The journal changes that begin an erasure whose *order*, the object that says which records to erase, is in the store. */
+export function beginning({ id, topicId }: ErasureName): JournalChange[] {
+  return [{ type: 'erasure-begun', id, topicId }]
 }
 
 /** The keys of the damaged batches of a topic, and of the damaged segments, whose topics are unknown. Throws StoreError. */
@@ -159,7 +153,9 @@ class Drive {
     if (step === 'lanes' && this.#followed === null) return false
     if (step === 'lanes' && erasure.lanes.some(incarnation => journal.state.incarnations.has(incarnation))) return false
     if (topic === undefined)
-      return await (step === 'lanes' ? this.#end(erasure, { foreignFiles: 0 }) : this.#advance(erasure, { step: 'lanes' }))
+      return await (step === 'lanes'
+        ? this.#end(erasure, { foreignFiles: 0, unreadableFiles: 0 })
+        : this.#advance(erasure, { step: 'lanes' }))
     if (step === 'history' && this.#ageOfStep(erasure) < REPLACEABLE_MS) return false
     const shards = shardsOf(topicId)
     const first = firstShardId(topicId)
@@ -193,7 +189,7 @@ class Drive {
     return true
   }
 
-  async #end(erasure: RunningErasure, { foreignFiles, unreadableFiles = 0 }: KeptOrphans): Promise<true> {
+  async #end(erasure: RunningErasure, { foreignFiles, unreadableFiles }: KeptOrphans): Promise<true> {
     const { store, env, journal, removeUnfinished, copiesElsewhere, ended } = this.#parts
     await deleteAll(store, await quarantinedKeys(store, this.#shardIds.length > 0 ? this.#shardIds : [firstShardId(erasure.topicId)]))
     for await (const page of listPages(store, parcelPrefix))

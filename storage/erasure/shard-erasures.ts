@@ -38,8 +38,8 @@ export type Marks = Required<Pick<ErasureProgress, 'tableVersion' | 'currentVers
 /** Numbers of files that no commit refers to, and that stay although they may have erased rows. */
 export interface KeptOrphans {
   readonly foreignFiles: number
-  /** Those that cannot be read and are not among `foreignFiles`. A leader before release 0.10.0 does not count them. */
-  readonly unreadableFiles?: number
+  /** Those that cannot be read and are not among `foreignFiles`. */
+  readonly unreadableFiles: number
 }
 
 export interface ErasureCalls {
@@ -60,9 +60,9 @@ export interface ErasureCalls {
   /**
    * Sent to the first shard: deletes the history of both tables before the marked versions. Returns null until these versions are settled,
    * which means that no other writer can overwrite them any more. `isOld`: they were committed so long ago (`OUTDATED_MS`, two minutes)
-   * that they count as settled at once. A coordinator of release 0.4.0 does not send `isOld`.
+   * that they count as settled at once.
    */
-  eraseHistory(args: { readonly id: Uuid; readonly isOld?: boolean } & Marks): KeptOrphans | null
+  eraseHistory(args: { readonly id: Uuid; readonly isOld: boolean } & Marks): KeptOrphans | null
 }
 
 export interface ErasedShard extends RemovalShard {
@@ -116,7 +116,7 @@ export class ShardErasures {
         shard.forgetRows()
         return null
       },
-      eraseHistory: discreet(async ({ id, tableVersion, currentVersion, isOld = false }) => {
+      eraseHistory: discreet(async ({ id, tableVersion, currentVersion, isOld }) => {
         const { order } = await this.#erasure(id)
         const isSettled = await shard.currentMaintainer?.withLog(log => deleteCurrentHistory(log, currentVersion, isOld, this.#deps))
         return isSettled === false ? null : await this.#eraseHistory(order, tableVersion, isOld)

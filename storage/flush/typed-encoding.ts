@@ -20,7 +20,6 @@ import { GrowingColumns, encodeGrowing } from './growing-columns.ts'
 import type { Aside } from './growing-columns.ts'
 import { TopicSchemas } from './topic-schemas.ts'
 import type { FileLookups, Layouts } from './topic-schemas.ts'
-import { levelOfValues } from './values-level.ts'
 
 type Encoder = Pick<ParquetCodec, 'encode'>
 type Request = Parameters<Encoder['encode']>[0]
@@ -39,8 +38,6 @@ interface EncodedShard {
 export interface EncodingServices {
   readonly clock: Clock
   readonly layouts: Layouts
-  /** Returns whether the cluster has this level, to which it is raised if possible. */
-  reachLevel(level: number): Promise<boolean>
   warn(message: string, cause: unknown): void
 }
 
@@ -111,11 +108,6 @@ export class TypedEncoding {
     return values === undefined ? this.#workers : { encode: request => this.#workers.encode({ ...request, values: values.options }) }
   }
 
-  /** Whether files may be written with this config. While a broker of an older release is alive, messages are stored as bytes. */
-  async mayWrite(config: ValuesConfig | undefined): Promise<boolean> {
-    return config === undefined || (await this.#services?.reachLevel(levelOfValues(config))) !== false
-  }
-
   /** Returns null if the records of the topic name no schemas. */
   async lookupsFor(config: ValuesConfig, aside: Aside = work => work): Promise<FileLookups | null> {
     const services = this.#services
@@ -126,7 +118,6 @@ export class TypedEncoding {
   }
 
   async #encode(config: ValuesConfig, request: Request, aside: Aside): Promise<EncodedFile> {
-    if (!(await this.mayWrite(config))) return await this.#workers.encode(request)
     const { columns } = this
     const lookups = await this.lookupsFor(config, aside)
     try {

@@ -4,35 +4,23 @@ import { NewerFormatError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, ShardId } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'
 
-/** The highest level of a cluster that this release understands. At level 1 the newest incarnation leads everything. */
+/** The highest level that this release understands. A start raises the cluster to it, so only the fold needs the levels below. */
 export const clusterLevel = 7
-/** The level at which bundles have leaders. A start raises the cluster to it. */
+/** The level from which bundles have leaders. At level 1 the newest incarnation leads everything. */
 export const leadersLevel = 2
-/** The level at which topics may have several shards. The first topic with `bayou.shard.partitions` raises the cluster to it. */
+/** The level from which topics may have several shards. */
 export const shardsLevel = 3
-/** Brokers of this level accept client requests that other brokers forward. No stored format changes. */
-export const forwardingLevel = 4
-/** The level at which tables may have lists and the columns of schemas. The first topic whose configs ask for them raises the cluster to it. */
-export const schemasLevel = 4
-/** The level at which tables may have the format `auto`. The first topic with it raises the cluster to it. */
-export const autoLevel = 5
-/** The level at which a lane may lie in another store than the journal. The first start with `lane.store` raises the cluster to it. */
-export const laneStoresLevel = 4
-/** The level from which on entries of the journal may be deleted. */
+/** The level from which entries of the journal may be deleted. */
 export const trimLevel = 4
-/** The level at which typed columns may have field ids in data files. The first flush of typed columns raises the cluster to it. */
-export const fieldIdsLevel = 5
-/** The level at which topics may be soft-deleted. The first soft deletion raises the cluster to it. */
+/** The level from which topics may be soft-deleted. */
 export const softDeleteLevel = 5
-/** The level at which there may be links to other clusters. The first link raises the cluster to it. */
+/** The level from which there may be links to other clusters. */
 export const linksLevel = 5
-/** The level at which partitions may change their shard. The first split raises the cluster to it. */
+/** The level from which partitions may change their shard. */
 export const reshardingLevel = 5
-/** Brokers of this level commit the flushes of other shards together with their own. No stored format changes. */
-export const jointCommitsLevel = 5
-/** The level at which the partitions of a mirror may change their shard. The first such split or join raises the cluster to it. */
+/** The level from which the partitions of a mirror may change their shard. */
 export const mirrorReshardingLevel = 6
-/** The level at which lanes may have skips. The first skip raises the cluster to it. */
+/** The level from which lanes may have skips. */
 export const skipsLevel = 7
 
 /** Names partitions that always have the same leader: a shard of a user's topic (`shards.ts`), or an internal bundle. */

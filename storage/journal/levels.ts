@@ -1,22 +1,30 @@
-/** Raises the level of a cluster, which shuts out the releases that would misread what is stored from then on. */
+/** Which releases may run together, and the level of the journal that shuts out those that would misread what is stored (ADR 219). */
+import { clusterLevel } from './cluster-changes.ts'
 import { liveIncarnations } from './cluster-state.ts'
+import type { ClusterState, IncarnationRecord } from './cluster-state.ts'
 import type { JournalChange } from './entries.ts'
-import type { Journal } from './journal.ts'
-import type { JournalState } from './state.ts'
 
-/** The ids of the live brokers that do not understand `level`. */
-export function brokersBelow(state: JournalState, level: number): number[] {
-  return liveIncarnations(state).flatMap(broker => (broker.level < level ? [broker.brokerId] : []))
+/** The oldest release whose brokers may run beside this one. */
+export const previousRelease = '0.10.0'
+
+/** The brokers of older releases that the journal has not fenced. Their processes may be dead. */
+export function oldBrokers(state: ClusterState): IncarnationRecord[] {
+  // Releases before 0.5.0 do not name themselves, but have a lower level.
+  return liveIncarnations(state).filter(
+    ({ level, host: { release = previousRelease } }) =>
+      level < clusterLevel || release.localeCompare(previousRelease, 'en', { numeric: true }) < 0,
+  )
 }
 
-/** The changes that raise the cluster to `level`, one level at a time. They are void while a live broker does not understand the level. */
-export function raisesTo(state: JournalState, level: number): JournalChange[] {
+export class OldBrokerError extends Error {
+  override readonly name = 'OldBrokerError'
+
+  constructor({ brokerId, host: { release = 'a release before 0.5.0' } }: IncarnationRecord) {
+    super(`broker ${brokerId} runs ${release}, and this release cannot share a cluster with one before ${previousRelease}`)
+  }
+}
+
+/** The changes that raise the cluster to `level`, one level at a time. A live broker that cannot read that level would fail on them. */
+export function raisesTo(state: Pick<ClusterState, 'level'>, level: number): JournalChange[] {
   return Array.from({ length: Math.max(0, level - state.level) }, (_, i) => ({ type: 'level-raised', level: state.level + 1 + i }))
-}
-
-/** Raises the cluster to `level` if all live brokers understand it. Returns whether it has that level. Throws as `Journal.append`. */
-export async function reachLevel(journal: Journal, level: number, signal: AbortSignal): Promise<boolean> {
-  const due = (state: JournalState): JournalChange[] => (brokersBelow(state, level).length === 0 ? raisesTo(state, level) : [])
-  if (journal.state.level < level && due(journal.state).length > 0) await journal.append(due, { signal })
-  return journal.state.level >= level
 }

@@ -15,8 +15,6 @@ import { encodeSnapshot } from './state.ts'
 export interface JournalTrimOptions {
   /** Entries are kept for at least this long, and about twice as long at most. */
   readonly retentionMs: number
-  /** After this many new entries since the start, the cluster is raised to the level that allows trims, if all brokers understand it. */
-  readonly raiseAfterEntries: number
   /** Fewer new entries than this are not worth a trim. Default 100. */
   readonly entriesMin?: number
 }

@@ -42,7 +42,7 @@ export class KeptGroups {
     this.#writer = writer
     this.#layout = layout
     for (const { footer, deleted } of files) {
-      const notes = deleted === null && footerHasFieldIds(footer) === (layout.fieldIds ?? false) ? notesIn(footer) : []
+      const notes = deleted === null && footerHasFieldIds(footer) === (layout.fieldIds ?? true) ? notesIn(footer) : []
       if (notes.length > 0 && writer.writesNotes) this.#notes.set(footer, notes)
     }
     this.#noted = new NotedGroups(this.#notes.size === 0 ? [] : writer.leaves())

@@ -45,7 +45,7 @@ export interface FileLayout {
    * value. Files that several partitions share have `startPartition` instead.
    */
   readonly partitionColumn?: number | undefined
-  /** Whether the columns get field ids. The engine decides it for all jobs (`engine/field-id-codec.ts`). */
+  /** Whether the columns get field ids. Default: true, as all files of a table need them. */
   readonly fieldIds?: boolean
   /** If set, the file belongs to the table's change data feed, and all its rows record this change. */
   readonly changeType?: ChangeType
@@ -136,7 +136,7 @@ export class TopicFileWriter {
       rowGroupRows: layout.rowGroupRows ?? rowGroupRowsDefault,
       rowGroupBytes: layout.rowGroupBytes ?? rowGroupBytesDefault,
       packed: layout.packed ?? false,
-      fieldIds: layout.fieldIds ?? false,
+      fieldIds: layout.fieldIds ?? true,
     }
     this.#changeType = layout.changeType
   }

@@ -10,9 +10,8 @@ import type { BundleId, Resharding, TransferRef } from '../journal/cluster-chang
 import { leadsAt, openHops } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
-import { brokersBelow, raisesTo } from '../journal/levels.ts'
 import { obstacleTo } from '../journal/obstacles.ts'
-import { levelToReshard, resharded } from '../journal/resharding.ts'
+import { resharded } from '../journal/resharding.ts'
 import type { JournalState } from '../journal/state.ts'
 import { writeTransfer } from '../lane/checkpoint-store.ts'
 import type { LaneWriter } from '../lane/lane-writer.ts'
@@ -120,11 +119,7 @@ export class Transfers {
     const bundles = [...epochs.keys()].filter(id => leadsAt(leaders, id, from, epochs.get(id)!))
     if (bundles.length === 0) return []
     if (typeof to !== 'number' && bundles.length === epochs.size && canReshard(state, to))
-      return [
-        ...raisesTo(state, levelToReshard(resharded(state, to)!.topic)),
-        { type: 'bundles-resharded', from, bundles: to.bundles, into: to.into, transfer },
-        ...inheritedAssignments(state, to),
-      ]
+      return [{ type: 'bundles-resharded', from, bundles: to.bundles, into: to.into, transfer }, ...inheritedAssignments(state, to)]
     const target = typeof to === 'number' && incarnations.get(to)?.status === 'serving' ? to : from
     return [{ type: 'bundles-moved', from, to: target, bundles, transfer }]
   }
@@ -145,7 +140,7 @@ export class Transfers {
 /** Whether the journal would accept this split or join from its leader now. */
 export function canReshard(state: JournalState, resharding: Resharding): boolean {
   const after = resharded(state, resharding)
-  if (after === null || brokersBelow(state, levelToReshard(after.topic)).length > 0) return false
+  if (after === null) return false
   return after.topic === null || obstacleTo('reshard', after.topic, state) === null
 }
 

@@ -24,7 +24,6 @@ import type { Handlers } from '../flush/shard-calls.ts'
 import { commitBytesMax, flushableBytes } from '../flush/table-position.ts'
 import { TypedEncoding } from '../flush/typed-encoding.ts'
 import { storedTopic } from '../journal/soft-deleted-topics.ts'
-import { reachLevel } from '../journal/levels.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard, isLive } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
@@ -334,12 +333,11 @@ export class LedShard implements OwningShard, RetainedShard {
     return (this.#flushes ??= new FlushSchedule(this, this.#services.flush))
   }
   get encoding(): TypedEncoding {
-    const { env, parquet, journal, layouts, warn } = this.#services
+    const { env, parquet, layouts, warn } = this.#services
     return (this.#encoding ??= new TypedEncoding(this, parquet, {
       clock: env.clock,
       layouts,
       warn: (message, err) => warn(message, { topic: this.record.name, err }),
-      reachLevel: level => reachLevel(journal, level, this.scope.signal),
     }))
   }
   get backfill(): Backfill {

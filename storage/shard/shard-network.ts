@@ -1,5 +1,4 @@
 /** Carries the calls between the shards of split topics, and those of readers to any topic (`flush/shard-calls.ts`), within this process and to other brokers. */
-import { jointCommitsLevel } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { storedTopic } from '../journal/soft-deleted-topics.ts'
 import type { Clock } from '../env.ts'
@@ -31,8 +30,6 @@ export type ShardResponse = Outcome | Ticket
 
 /** Calls without a time limit: they take as long as writing the data files of the largest transaction, or scanning the whole table. */
 const unlimitedCalls: ReadonlySet<keyof ShardCalls> = new Set(['round', 'stage', 'eraseRows', 'eraseHistory'])
-/** Brokers below `jointCommitsLevel` do not know these. */
-const jointCalls: ReadonlySet<keyof ShardCalls> = new Set(['commitPart', 'flushAlong'])
 /** Time limit for any other call. */
 const CALL_MS = 180_000
 /**
@@ -63,7 +60,7 @@ export class ShardNetwork {
   /** The shards of the caller's topic as the journal has them now; none if it is deleted. A caller that is not a shard has the id null. */
   of({ id: callerId, topicId }: { readonly id: ShardId | null; readonly topicId: TopicId }): Shards<ShardCalls> {
     const { journal, incarnation } = this.#deps
-    const { version: journalVersion, leaders, incarnations } = journal.state
+    const { version: journalVersion, leaders } = journal.state
     const topic = storedTopic(journal.state, topicId)
     const ids = topic === undefined ? [] : shardIdsOf(topic)
     const bundle = (shardId: ShardId): BundleId => bundleOfShard(topic!, shardId)
@@ -74,8 +71,6 @@ export class ShardNetwork {
         const leadership = known.get(shardId)
         if (leadership === undefined) throw new StoreError('unavailable', 'the topic is deleted')
         const { leader, epoch: leaderEpoch } = leadership
-        if (jointCalls.has(name) && (incarnations.get(leader)?.level ?? 0) < jointCommitsLevel)
-          throw new StoreError('unavailable', 'its leader is of an earlier release')
         const isCurrent = (now: JournalState): boolean =>
           storedTopic(now, topicId) !== undefined &&
           (callerId === null || now.leaders.get(bundle(callerId))?.leader === incarnation) &&

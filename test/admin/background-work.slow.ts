@@ -62,7 +62,6 @@ test('both brokers tell the scheduled backup, its failure on another coordinator
   for (const broker of [first, second])
     assert.match((await work(broker, 'admin', ({ backup }) => backup.state === 'failing')).backup.error, /failBefore/)
 
-  // That is the answer of an earlier release.
   const { peers } = first.services
   const send = peers.send.bind(peers)
   t.mock.method(peers, 'send', (to, request, ...rest) =>

@@ -14,7 +14,7 @@ import { ElectLeaders } from '../../protocol/messages/43-elect-leaders.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/45-alter-partition-reassignments.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/46-list-partition-reassignments.ts'
 import { DescribeTopicPartitions } from '../../protocol/messages/75-describe-topic-partitions.ts'
-import { allowShards } from '../../src/topics/shards.ts'
+import { shardsError } from '../../src/topics/shards.ts'
 import { ledCount } from '../../storage/cluster/drain.ts'
 import type { ShardRequest } from '../../storage/shard/shard-network.ts'
 import { attachedLocation } from '../../storage/journal/locations.ts'
@@ -80,24 +80,15 @@ async function splitOver(name: string, ...leaders: number[]): Promise<TestTopic 
   return { name, id: record.id, shards: shardIdsOf(record) }
 }
 
-test('only a change that is made raises the level, and not while a broker of the previous release lives', async () => {
+test('invalid numbers of partitions per shard are refused', async () => {
   assert.equal(await create('first', 0, 4), 'NONE')
   assert.deepEqual([await create('large', 1, 65), await create('large', 1, 65, true)], ['INVALID_CONFIG', 'INVALID_CONFIG'])
   assert.deepEqual([await create('first', 1, 2), await create('__consumer_offsets', 9, 2)], ['TOPIC_ALREADY_EXISTS', 'INVALID_CONFIG'])
   assert.deepEqual([await alter('first', -1), await alter('first', 2, true)], ['INVALID_CONFIG', 'NONE'])
   assert.deepEqual([await create('tried', 1, 2, true), await alter('first', 4, true)], ['NONE', 'NONE'])
   const attached = { ...topics.byName('first')!, configs: { [shardConfig]: '9' }, location: attachedLocation('first', 'id') }
-  assert.partialDeepStrictEqual(allowShards(journal.state, null, attached), { message: `An attached topic cannot have ${shardConfig}.` })
-
-  const started = await journal.append(() => [{ type: 'incarnation-started', brokerId: 9, host: {}, level: 2, endpoints: [] }])
-  assert.ok(started.kind === 'appended')
-  assert.deepEqual([await create('early', 1, 2), await alter('first', 4)], ['POLICY_VIOLATION', 'POLICY_VIOLATION'])
-  assert.deepEqual([await alter('first', 2), await create('wide', 1, 17)], ['POLICY_VIOLATION', 'POLICY_VIOLATION'])
-  const by = cluster.brokers[0]!.incarnation
-  await journal.append(() => [{ type: 'incarnation-fenced', incarnation: started.version, by, why: 'stopped', to: [] }])
-  assert.equal(journal.state.level, 2)
+  assert.partialDeepStrictEqual(shardsError(journal.state, null, attached), { message: `An attached topic cannot have ${shardConfig}.` })
   assert.equal(await alter('first', 4), 'NONE')
-  assert.equal(journal.state.level, 3)
 })
 
 test('new partitions fill the last shard and form new ones, where their lists say', async () => {

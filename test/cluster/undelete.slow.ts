@@ -126,14 +126,6 @@ test('a purge, the end of the delay and a full cluster remove the files', async 
   assert.deepEqual(softDeleted(), ['wide'])
 })
 
-test('nothing is kept while a broker of an earlier release lives', async t => {
-  const { a, create, remove } = await world(t, { '--broker-session-timeout-ms': '600000' })
-  await create('orders')
-  await a.journal.append(() => [{ type: 'incarnation-started', brokerId: 7, host: {}, level: 4 }])
-  await remove('orders')
-  assert.deepEqual([a.journal.state.level, a.journal.state.softDeletedTopics.size, a.journal.state.deletedTopics.size], [2, 0, 1])
-})
-
 test('a leader that has not read the journal for a while takes no record for a topic that was deleted and made again', async t => {
   const { a, b, atB, create, remove } = await world(t, { '--broker-session-timeout-ms': '600000' })
   const old = await create('orders')

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeCommit } from '../../storage/delta/actions.ts'
-import { readOrder } from '../../storage/erasure/documents.ts'
 import { ancestryKey, deltaCommitKey } from '../../storage/paths.ts'
 import type { Cluster } from '../together/cluster.ts'
 import { Run, Violation } from '../together/run.ts'
@@ -189,14 +188,6 @@ scene('files that were given up count as a loss, also after the checkpoint of an
   assert.match(await site.erase('users'), /Rows of mails whose records had left users before, by the loss of files/)
   await site.cluster.brokers.get(1)!.kill()
   assert.match(await site.erase('users', { where: 'n = 3' }), /by the loss of files/)
-})
-
-scene('while a broker of 0.4.0 runs, an erasure names all descendants', async site => {
-  assert.doesNotMatch(await site.unreached('users'), /mails/)
-  await site.services().journal.append(() => [{ type: 'incarnation-started', brokerId: 9, host: {}, level: 6 }])
-  const { id } = await site.call('POST', '/topics/users/erasures', { keys: ['ann'] })
-  const { gaps } = await readOrder(await site.objects(), { id, topicId: await site.idOf('users') })
-  assert.match(gaps.join(), /Rows of mails that a broker of 0.4.0/)
 })
 
 scene('a key takes no row of another record from a topic whose query 0.4.0 has changed', async site => {

@@ -86,7 +86,7 @@ class World {
     const name = { id: env.uuid(), topicId }
     const request = { topic: 'orders', clusterId: 'c', requestedMs: 0, requestedBy: 'User:a', condition: 'key', warnings: 0 } as const
     await writeOrder(store, { ...name, ...request, records: countOf(positions), ends, positions })
-    await journal.append(now => beginning(now, name))
+    await journal.append(() => beginning(name))
     return name
   }
 

@@ -124,7 +124,7 @@ export class Site {
     const request = { ...erasure, topic: name, clusterId: this.clusterId, requestedMs, requestedBy: 'User:a', warnings: 0 }
     const left = isOld ? {} : { searchedMs: requestedMs, fingerprints: await leaveFingerprints(erasure, { state, positions, keys }, deps) }
     await writeOrder(store, { ...request, condition: keys ? 'key' : 'where', records: countOf(positions), ends, positions, ...left })
-    await this.broker.journal.append(now => beginning(now, erasure))
+    await this.broker.journal.append(() => beginning(erasure))
     return erasure
   }
 

@@ -6,8 +6,7 @@ import type { Socket } from 'node:net'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { batchOf, createTopic, metadata, produce } from '../api/support.ts'
-import { programOf, releases } from '../releases/releases.ts'
+import { batchOf, createTopic, produce } from '../api/support.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker, TestBrokerOptions } from '../support/broker.ts'
 import { RawClient } from '../support/raw-client.ts'
@@ -84,24 +83,6 @@ test('a killed broker is fenced at once, also after a restart on its port, and o
   await third.kill()
   assert.equal(await append([again], name), 2)
   await eventually('the log line', () => verdicts() === '0,2')
-})
-
-test('a broker of 0.3.0, which has no lifelines, keeps its session', async t => {
-  const { start, verdicts } = await scene(t)
-  const fresh = [await start(0), await start(1)]
-  const old = await start(2, { program: programOf(releases.find(({ commit }) => commit === '96f43f0b')!) })
-  await connected(fresh)
-  const client = await RawClient.connect(fresh[0]!.address)
-  t.after(() => client.close())
-  await eventually('all brokers', async () => (await metadata(client, [])).brokers.length === 3)
-  await sleep(VERDICT_MS)
-  assert.deepEqual(
-    old.log.filter(({ msg }) => String(msg).includes('has not proved')),
-    [],
-  )
-  await old.kill()
-  await sleep(VERDICT_MS)
-  assert.deepEqual([verdicts(), (await metadata(client, [])).brokers.length], ['', 3])
 })
 
 /** At the advertised address of a broker. */

@@ -24,7 +24,7 @@ export async function walkKubernetes(reader: Reader): Promise<void> {
     const token = await reader.inline('kubectl get secret', { prints: /^[0-9a-f]{48}$/ })
     await block('external.enabled')
     await block('prometheusRule.enabled')
-    await block('--reuse-values\n')
+    await block('--reset-then-reuse-values')
 
     const release = new Rendered(await reader.sh('helm get manifest events 2>/dev/null'))
     const portsOf = (name: string) =>

@@ -12,7 +12,6 @@ import { parse } from 'yaml'
 import { listenersOf, settingsOf } from '../../src/config/listeners.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import { configuredAcls } from '../../src/metadata/acl-store.ts'
-import { topicDeclarations } from '../../src/topics/topic-declarations.ts'
 import { root } from '../support/source-scan.ts'
 import { Rendered, chart, folder, helm, noHelm, render, renderChart, run } from './rendered.ts'
 
@@ -135,10 +134,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
   })
 
   it('declares topics with their numbers and texts as they were written, and keeps fractions of settings', async () => {
-    const { config } = await render(folder('values/topics.yaml'), 'image.tag=0.5.0')
-    const { topics } = (await render(folder('values/topics.yaml'))).declarationsWith()
-    assert.partialDeepStrictEqual(topics, topicDeclarations(config))
-    assert.equal(config['declarations.file'], '', 'an earlier release would refuse it')
+    const declared = await render(folder('values/topics.yaml'))
     const orders = {
       'retention.ms': '604800000',
       'retention.bytes': '1000000000000',
@@ -149,11 +145,11 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
       'bayou.value.json.hints': 'price:decimal(10,2), ts:epoch-millis',
     }
     const rack = 'a; b partitions=9 "c" \\ <é> {{ .Values }} $(POD_NAME) #\n1e3'
-    assert.deepEqual(topicDeclarations(config), [
-      { name: 'orders', partitions: 3, configs: orders, allowsDataLoss: false },
-      { name: '007', partitions: null, configs: { 'bayou.rack': rack }, allowsDataLoss: false },
+    assert.deepEqual(declared.declarationsWith().topics, [
+      { name: 'orders', partitions: 3, configs: orders, allowsDataLoss: false, line: 2 },
+      { name: '007', partitions: null, configs: { 'bayou.rack': rack }, allowsDataLoss: false, line: 3 },
     ])
-    assert.equal(config['log.cleaner.min.cleanable.ratio'], 0.25)
+    assert.equal(declared.config['log.cleaner.min.cleanable.ratio'], 0.25)
     const set = await render(
       null,
       'topics[0].name=a',
@@ -163,7 +159,6 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.deepEqual(set.declarationsWith().topics, [
       { name: 'a', partitions: null, configs: { 'retention.ms': '9223372036854775807' }, allowsDataLoss: true, line: 2 },
     ])
-    assert.ok(!set.settingsFile.includes('declarations'), 'pods of earlier releases can read the file')
   })
 
   it('changes no pod for declarations', async () => {
@@ -182,7 +177,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
       acls: [{ name: 'masked' }],
     })
     assert.deepEqual(configuredAcls(full.config), [], 'an ACL of the settings could not be revoked')
-    assert.match(full.settingsFile, /^acls: .*masked/m, 'a pod of an earlier release restarts with its ACLs')
+    assert.match(full.settingsFile, /^acls: .*masked/m, 'a pod that is not replaced yet restarts with its ACLs')
     assert.deepEqual([configuredAcls(overridden.config).length, overridden.declarationsWith().acls], [1, []])
   })
 
@@ -190,14 +185,13 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     const values = folder('values/declarations.yaml')
     const fileFor = ({ config }: Rendered, next: Rendered): string | undefined =>
       next.filesAt('/etc/bayou-declarations')[basename(config['declarations.file'])]
-    const [secured, open, overridden, older] = await Promise.all([
+    const [secured, open, overridden] = await Promise.all([
       render(values),
       render(null),
       render(values, 'config.acls=GROUP:LITERAL:g ALLOW READ * User:a'),
-      render(null, 'authorization.enabled=true', 'image.tag=0.5.0'),
     ])
     // A broker keeps the content of a file that has vanished.
-    for (const next of [open, overridden, older]) assert.equal(fileFor(secured, next), undefined)
+    for (const next of [open, overridden]) assert.equal(fileFor(secured, next), undefined)
     assert.equal(fileFor(open, secured), '{}', 'a broker without an authorizer refuses ACLs')
     assert.equal(fileFor(open, open), '{}\n', 'a broker refuses an empty file')
   })

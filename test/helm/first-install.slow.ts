@@ -151,7 +151,7 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
   test('ready brokers keep their endpoint, unless the new one is confirmed to be the same store', async t => {
     const { helm, setReady } = await releaseIn('endpoint')
     const at = (endpoint: string): Values => ({ 'store.url': 's3://lake', 'store.endpoint': endpoint })
-    await helm('install', at('http://one.test'), formerChart())
+    await helm('install', at('http://one.test'))
     await setReady(t, 0, 1)
     const upgrade = (values: Values) => helm('upgrade', values, chart, '--reuse-values', '--dry-run=server')
     await assert.rejects(upgrade(at('')), { stderr: /endpoint of running brokers from http:..one.test to default.*sameStoreAt=default/ })

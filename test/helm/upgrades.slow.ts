@@ -1,5 +1,5 @@
 /**
- * `helm install` and `helm upgrade` from each release, against a real control plane, while a producer runs. No container may fail, the
+ * `helm install` and `helm upgrade` from the last release, against a real control plane, while a producer runs. No container may fail, the
  * rollout must end, and records and committed offsets must last. The autoscaler and declared topics are tested here, too.
  */
 import assert from 'node:assert/strict'
@@ -17,7 +17,7 @@ import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
 import { findMinio, startMinio } from '../../scripts/minio.ts'
 import type { RunningMinio } from '../../scripts/minio.ts'
-import { folderOf, releases } from '../releases/releases.ts'
+import { folderOf, lastRelease } from '../releases/releases.ts'
 import { freePorts } from '../support/daemon.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { root } from '../support/source-scan.ts'
@@ -43,99 +43,26 @@ interface Upgrade {
   readonly usesVolume?: boolean
 }
 
+const last = lastRelease.commit
 const upgrades: readonly Upgrade[] = [
   {
-    from: '79f5c30',
-    installed: {},
-    changed: { replicas: 3, 'dashboards.enabled': true },
-    reusesValues: true,
-    events: 'stop 0 79f5c30, start 0 now, start 1 now, start 2 now',
-  },
-  { from: '79f5c30', installed: {}, changed: { replicas: 2 }, reusesValues: false, events: 'stop 0 79f5c30, start 0 now, start 1 now' },
-  {
-    from: 'f4b097e',
+    from: last,
     installed: { replicas: 2 },
     changed: { replicas: 3 },
     reusesValues: true,
-    events: 'start 2 now, stop 1 f4b097e, start 1 now, stop 0 f4b097e, start 0 now',
+    events: `start 2 now, stop 1 ${last}, start 1 now, stop 0 ${last}, start 0 now`,
   },
-  {
-    from: 'f4b097e',
-    installed: {},
-    changed: { replicas: 1 },
-    reusesValues: false,
-    usesVolume: true,
-    events: 'stop 0 f4b097e, start 0 now',
-  },
-  {
-    from: 'f8bfe548',
-    installed: { replicas: 2 },
-    changed: { replicas: 2 },
-    reusesValues: true,
-    events: 'stop 1 f8bfe548, start 1 now, stop 0 f8bfe548, start 0 now',
-  },
-  {
-    from: '96f43f0b',
-    installed: { replicas: 2 },
-    changed: { replicas: 2 },
-    reusesValues: true,
-    events: 'stop 1 96f43f0b, start 1 now, stop 0 96f43f0b, start 0 now',
-  },
-  {
-    from: 'c1908370',
-    installed: { replicas: 2 },
-    changed: { replicas: 2 },
-    reusesValues: true,
-    events: 'stop 1 c1908370, start 1 now, stop 0 c1908370, start 0 now',
-  },
-  {
-    from: 'c22eb015',
-    installed: { replicas: 2 },
-    changed: { replicas: 2 },
-    reusesValues: true,
-    events: 'stop 1 c22eb015, start 1 now, stop 0 c22eb015, start 0 now',
-  },
-  {
-    from: 'b9c9ac30',
-    installed: { replicas: 2 },
-    changed: { replicas: 2 },
-    reusesValues: true,
-    events: 'stop 1 b9c9ac30, start 1 now, stop 0 b9c9ac30, start 0 now',
-  },
-  {
-    from: '993f0877',
-    installed: { replicas: 2 },
-    changed: { replicas: 2 },
-    reusesValues: true,
-    events: 'stop 1 993f0877, start 1 now, stop 0 993f0877, start 0 now',
-  },
-  {
-    from: '3b774a54',
-    installed: { replicas: 2 },
-    changed: { replicas: 2 },
-    reusesValues: true,
-    events: 'stop 1 3b774a54, start 1 now, stop 0 3b774a54, start 0 now',
-  },
-  {
-    from: '139af8cf',
-    installed: { replicas: 2 },
-    changed: { replicas: 2 },
-    reusesValues: true,
-    events: 'stop 1 139af8cf, start 1 now, stop 0 139af8cf, start 0 now',
-  },
+  { from: last, installed: {}, changed: { replicas: 1 }, reusesValues: false, usesVolume: true, events: `stop 0 ${last}, start 0 now` },
   { from: 'now', installed: {}, changed: { replicas: 2 }, reusesValues: true, events: 'start 1 now' },
 ]
 
 const skip = noHelm || noKubernetes || unless(findMinio() !== null, 'MinIO is not built: npm run minio -- --build-only')
 const timeout = 600_000
-/** Each has up to four brokers, and each release adds one. All at once, they miss their heartbeats on two cores. */
+/** Each has up to four brokers. All at once, they miss their heartbeats on two cores. */
 const SCENES_AT_ONCE = 2
 
 describe('helm upgrade', { skip, concurrency: SCENES_AT_ONCE }, () => {
-  const images = { now: root, ...Object.fromEntries(releases.map(release => [release.commit, folderOf(release)])) } as Record<
-    string,
-    string
-  >
+  const images: Record<string, string> = { now: root, [last]: folderOf(lastRelease) }
   const work = mkdtempSync(join(tmpdir(), 'bayou-kubernetes-'))
   const network = `127.${randomInt(1, 255)}`
   let plane: ControlPlane
@@ -150,7 +77,7 @@ describe('helm upgrade', { skip, concurrency: SCENES_AT_ONCE }, () => {
 
   for (const [index, upgrade] of upgrades.entries()) {
     const { from, changed, reusesValues, usesVolume } = upgrade
-    const title = `from ${from} to replicas=${changed.replicas}${reusesValues ? ' with --reuse-values' : ''}${usesVolume ? ' on a volume' : ''}`
+    const title = `from ${from} to replicas=${changed.replicas}${reusesValues ? ' with its values' : ''}${usesVolume ? ' on a volume' : ''}`
     test(title, { timeout }, async t => {
       const namespace = `case-${index}`
       await plane.call('POST', '/api/v1/namespaces', { metadata: { name: namespace } })
@@ -371,7 +298,7 @@ describe('helm upgrade', { skip, concurrency: SCENES_AT_ONCE }, () => {
     kubelet.events.length = 0
     const { changed, reusesValues } = upgrade
     const upgrading = reusesValues
-      ? rollOut('upgrade', 'now', changed, '--reuse-values')
+      ? rollOut('upgrade', 'now', changed, '--reset-then-reuse-values')
       : rollOut('upgrade', 'now', { ...installed, ...changed })
     await Promise.all([produce(), upgrading.then(() => (isOver = true))])
     assert.equal(kubelet.events.join(', ').replaceAll('events-bayou-', ''), upgrade.events)

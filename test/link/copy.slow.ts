@@ -5,7 +5,6 @@ import { isControl, iterateBatches, readBatchHeader } from '../../protocol/recor
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { withHiddenGap } from '../../src/fetch/gap-records.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
-import { raisesTo } from '../../storage/journal/levels.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../storage/journal/state.ts'
 import { copyFetched } from '../../storage/link/copy.ts'
 import { compareLast, lastRecordOf } from '../../storage/link/last-record.ts'
@@ -29,7 +28,7 @@ let cluster: TestCluster
 before(async () => {
   cluster = await TestCluster.start(1)
   const change = { type: 'link-set', link: { ...link, producerIdBase, promoted: [], createdMs: 1 } } as const
-  await cluster.brokers[0]!.journal.append(state => [...raisesTo(state, 5), change])
+  await cluster.brokers[0]!.journal.append(() => [change])
 })
 after(() => cluster.stop())
 

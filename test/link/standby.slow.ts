@@ -27,14 +27,16 @@ pairTest(
     for (const partition of [0, 1]) await source.write('clicks', ['a'], partition)
     await link()
     await target.values('clicks')
-    const [{ journal, topics }] = target.brokers()
+    const [{ topics }] = target.brokers()
     const shards = () => target.brokers().flatMap(({ engine }) => [...engine.shards()].filter(({ name }) => name === 'clicks'))
-    assert.deepEqual([journal.state.level, shards().map(({ bytesIn }) => bytesIn > 0)], [5, [true]])
+    assert.deepEqual(
+      shards().map(({ bytesIn }) => bytesIn > 0),
+      [true],
+    )
     await until('the split', () => {
       for (const shard of shards()) shard.bytesIn += 10 * BUSY_SHARD
       return shardCount(topics.byName('clicks')) === 2
     })
-    assert.equal(journal.state.level, 6)
     for (const [partition, side] of [source, target].entries()) await side.write('clicks', ['b'], partition)
     assert.deepEqual(await Promise.all([0, 1].map(partition => target.values('clicks', partition))), [
       ['a', 'b'],

@@ -134,8 +134,6 @@ test('the alerts add up what several coordinators report', { skip: noPrometheus 
   const scenes: [string, ...Record<string, string>[]][] = [
     ['', { [first]: '1x40', [slots]: '32x40' }, { [first]: '0x40', [slots]: '32x40' }],
     ['BayouNoCoordinator', { [first]: '1x40', [slots]: '32x40' }, { [first]: '0x40', [slots]: '0x40' }],
-    // The coordinator is a broker of 0.2.0.
-    ['', { [first]: '1x40' }, { [first]: '0x40', [slots]: '0x40' }],
     ['BayouGroupFallsBehind', { [lag('(other)')]: '6000+10x40' }, { [lag('(other)')]: '6000+10x40' }],
     ['', { [lag('(other)')]: '50000+10x40' }, { [lag('(other)')]: '40000-500x40' }],
     // After a move, two brokers may show one group.

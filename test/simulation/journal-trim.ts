@@ -7,7 +7,7 @@ import type { World } from './world.ts'
 
 /** Lets every third seed trim. `trustMs` must be longer than a usual listing takes in the run. */
 export function maybeTrimming<W extends World>(world: W, seed: number, trustMs: number): W {
-  if (seed % 3 === 1) world.journalTrim = { trustMs, retentionMs: trustMs + 10, raiseAfterEntries: 0, entriesMin: 1 }
+  if (seed % 3 === 1) world.journalTrim = { trustMs, retentionMs: trustMs + 10, entriesMin: 1 }
   return world
 }
 

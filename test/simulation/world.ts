@@ -3,9 +3,7 @@ import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { EngineDependencies } from '../../storage/engine/engine-dependencies.ts'
 import type { JournalTrimOptions } from '../../storage/journal/trimmer.ts'
 import type { FaultRule } from '../support/faulty-store.ts'
-import { shardsLevel } from '../../storage/journal/cluster-changes.ts'
 import { newLocation } from '../../storage/journal/locations.ts'
-import { shardConfig } from '../../storage/journal/shards.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
 import { Disk } from './disk.ts'
 import type { LanePlaces } from './lane-places.ts'
@@ -134,8 +132,7 @@ export class World {
           createdMs: this.env.clock.now(),
           internal,
         }
-        const raise = shardConfig in configs && state.level < shardsLevel ? [{ type: 'level-raised', level: shardsLevel } as const] : []
-        return [...raise, { type: 'topic-created', topic, leader: leader.engine!.incarnation }]
+        return [{ type: 'topic-created', topic, leader: leader.engine!.incarnation }]
       })
       await Promise.race([change, this.env.clock.sleep(200)])
       await this.env.clock.sleep(5)

@@ -306,19 +306,3 @@ scenario('markers have the time of the decision, which grows also under a coordi
   )
   mock.restoreAll()
 })
-
-scenario(
-  'a leader of the previous release gets markers in the version that it knows',
-  async ({ cluster, producer, coordinator, leader }) => {
-    const { incarnations } = coordinator.storage.journal.state
-    Object.assign(incarnations.get(leader.storage.engine.incarnation)!, { level: 2 })
-    await succeeds(producer.write('c'))
-    const send = mock.method(coordinator.services.peers, 'send')
-    await succeeds(producer.end(true))
-    assert.deepEqual(
-      send.mock.calls.map(({ arguments: [, api, version] }) => `${api.name} ${version}`),
-      ['DeliverMarkers 0', 'DeliverMarkers 1'],
-    )
-    assert.ok((await markerTimes(cluster, 'b', 0))[0]! >= (await markerTimes(cluster, 'c', 0))[0]!)
-  },
-)

@@ -52,7 +52,9 @@ test('clients cannot send the requests of brokers', async () => {
   const producer = { journalVersion: 0, producerId: 1, producerEpoch: 0, topics: [] }
   const [first, second] = [await cluster.brokers[0]!.connect(), await cluster.brokers[0]!.connect()]
   await assert.rejects(first.send(AdmitWrites, 0, { ...producer, transactionalId: 'x', adds: true }))
-  await assert.rejects(second.send(DeliverMarkers, 0, { ...producer, coordinatorEpoch: 1, decision: 1, committed: true, bumpsEpoch: true }))
+  await assert.rejects(
+    second.send(DeliverMarkers, 1, { ...producer, coordinatorEpoch: 1, decision: 1, decidedMs: 1, committed: true, bumpsEpoch: true }),
+  )
 })
 
 test('later batches wait behind a first one, and an administrator can abort at a broker that does not coordinate', async () => {

@@ -83,9 +83,8 @@ groups:
           summary: A broker cannot serve consumer groups, transactions or schemas.
           description: Run bayou doctor to see which stored state {{ $labels.instance }} cannot read.
 
-      # Release 0.2.0 has no coordinator slots: a single broker coordinates everything.
       - alert: BayouNoCoordinator
-        expr: sum by (job, namespace) (bayou_cluster_coordinator_slots{job="bayou"} or 64 * bayou_cluster_coordinator{job="bayou"}) < 64
+        expr: sum by (job, namespace) (bayou_cluster_coordinator_slots{job="bayou"}) < 64
         for: 2m
         labels:
           severity: critical

@@ -1,13 +1,8 @@
-{{/* Empty if image.tag names a release before 0.6.0, which takes topics and ACLs only from its settings. */}}
-{{- define "bayou.readsDeclarations" -}}
-{{- if or .Values.image.digest (not (regexMatch `^v?0\.[0-5]\.` (toString .Values.image.tag))) }}true{{ end -}}
-{{- end -}}
-
 {{/* Whether the brokers take authorization.acls from the file. The acls setting in config or extraEnv overrides that value. */}}
 {{- define "bayou.declaresAcls" -}}
 {{- $isOverridden := hasKey .Values.config "acls" -}}
 {{- range .Values.extraEnv }}{{ if has .name (list "BAYOU_ACLS" "KAFKA_ACLS") }}{{ $isOverridden = true }}{{ end }}{{ end -}}
-{{- if and (include "bayou.readsDeclarations" .) .Values.authorization.enabled (not $isOverridden) }}true{{ end -}}
+{{- if and .Values.authorization.enabled (not $isOverridden) }}true{{ end -}}
 {{- end -}}
 
 {{/*
@@ -19,14 +14,12 @@ missing, and keep the ACLs that they loaded. If the name stayed the same, they w
 {{- end -}}
 
 {{/*
-These are environment variables, because pods of an earlier release read the new settings file during a rollout, and reject unknown settings.
-For such a pod, the settings file also keeps the ACLs. BAYOU_ACLS replaces them with an empty list.
+These are environment variables, because a pod that restarts during a rollout reads the new settings file before it is replaced. For such a
+pod, the settings file also keeps the ACLs. BAYOU_ACLS replaces them with an empty list.
 */}}
 {{- define "bayou.declarationsEnv" -}}
-{{- if include "bayou.readsDeclarations" . }}
 - name: BAYOU_DECLARATIONS_FILE
   value: /etc/bayou-declarations/{{ include "bayou.declarationsKey" . }}
-{{- end }}
 {{- if include "bayou.declaresAcls" . }}
 - name: BAYOU_ACLS
   value: ";"
@@ -57,25 +50,9 @@ acls: []
 {{- end }}
 {{- end -}}
 
-{{/* The topic.declarations setting, for releases before 0.6.0. Values are written as JSON, so a string can contain any character. */}}
-{{- define "bayou.topicDeclarations" -}}
-{{- $lines := list -}}
-{{- range .Values.topics -}}
-{{- $words := list .name -}}
-{{- with .partitions }}{{- $words = append $words (printf "partitions=%s" (toJson .)) -}}{{- end -}}
-{{- if .allowDataLoss }}{{- $words = append $words "allow.data.loss=true" -}}{{- end -}}
-{{- range $name, $value := .configs }}{{- $words = append $words (printf "%s=%s" $name (toJson $value)) -}}{{- end -}}
-{{- $lines = append $lines (join " " $words) -}}
-{{- end -}}
-{{- join "\n" $lines -}}
-{{- end -}}
-
 {{- define "bayou.validateDeclarations" -}}
-{{- if and (or .Values.schemas .Values.derived .Values.quotas) (not (include "bayou.readsDeclarations" .)) -}}
-{{- fail (printf "schemas, derived and quotas require Bayou 0.6.0 or later, but image.tag is %s" .Values.image.tag) -}}
-{{- end -}}
 {{- $names := dict -}}
-{{- range $topic := concat .Values.topics .Values.derived -}}
+{{- range $topic := concat (.Values.topics | default list) (.Values.derived | default list) -}}
 {{- $key := replace "." "_" .name -}}
 {{- if hasKey $names $key -}}
 {{- fail (printf "the topic names %s and %s collide. Each name in topics and derived must be unique, and . and _ count as the same character" (get $names $key) .name) -}}

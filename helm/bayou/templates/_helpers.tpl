@@ -186,9 +186,6 @@ securityContext:
 {{- $_ := set $own "super.users" (join ";" $supers) -}}
 {{- with .Values.authorization.acls }}{{- $_ := set $own "acls" (join ";" .) -}}{{- end -}}
 {{- end -}}
-{{- if not (include "bayou.readsDeclarations" .) -}}
-{{- with include "bayou.topicDeclarations" . }}{{- $_ := set $own "topic.declarations" . -}}{{- end -}}
-{{- end -}}
 {{- if .Values.trial -}}
 {{- $_ := merge $own (dict "table.value.format" "auto" "table.key.format" "auto") -}}
 {{- end -}}

@@ -1,3 +1,8 @@
+{{/* Every template begins with this. */}}
+{{- define "bayou.completeValues" -}}
+{{- if .Values.minio.enabled }}{{ include "bayou.useMinio" . }}{{ end -}}
+{{- end -}}
+
 {{- define "bayou.store" -}}
 {{- default "/var/lib/bayou/store" .Values.store.url -}}
 {{- end -}}
@@ -40,7 +45,6 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
 - name: {{ hasPrefix "s3://" .Values.store.url | ternary "AWS_CA_BUNDLE" "NODE_EXTRA_CA_CERTS" }}
   value: /etc/bayou-store-ca/ca.crt
 {{- end }}
-{{- /* Not in the settings file, which pods of an earlier release read during a rollout. */}}
 {{- with .Values.store.advertisedEndpoint }}
 - name: BAYOU_STORE_S3_ADVERTISED_ENDPOINT
   value: {{ . | quote }}
@@ -69,7 +73,7 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
 - name: AWS_SESSION_TOKEN
   valueFrom:
     secretKeyRef: { name: {{ $secret | quote }}, key: AWS_SESSION_TOKEN, optional: true }
-{{- /* Brokers prefer these files, which are updated when the Secret changes. The variables above are for older images. */}}
+{{- /* Brokers prefer these files, which are updated when the Secret changes. The variables above keep a pod from starting while the Secret lacks a key. */}}
 {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN" }}
 - name: {{ . }}_FILE
   value: /etc/bayou-store-keys/{{ . }}

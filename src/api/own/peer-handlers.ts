@@ -11,7 +11,6 @@ import { ClaimShareState, ResumeDeadLetters, StoreShareState } from '../../share
 import { AdmitWrites, DeliverMarkers } from '../../transactions/peer-requests.ts'
 import { admitWrites, sameForAll } from '../../transactions/remote-admission.ts'
 import { receiveMarkers } from '../../transactions/remote-markers.ts'
-import { repeatRequest } from '../common/repeated-request.ts'
 import type { ApiHandler } from '../common/services.ts'
 
 type HandlerOf<A> = ApiHandler<RequestOf<A>, ResponseOf<A>>
@@ -25,7 +24,7 @@ const admit: HandlerOf<typeof AdmitWrites> = {
 
 const markers: HandlerOf<typeof DeliverMarkers> = {
   api: DeliverMarkers,
-  versions: [0, 1],
+  versions: [1, 1],
   handle: (request, broker) => receiveMarkers(broker, request),
 }
 
@@ -102,7 +101,6 @@ export const peerHandlers: readonly RegisteredHandler[] = [
   offer,
   fenced,
   shard,
-  repeatRequest,
   refreshLinked,
   storeLinked,
 ].map(handler => ({

@@ -2,14 +2,13 @@
  * Which brokers lead something. kafkajs cannot leave a node that has gone silent, so its front should be a broker that it needs anyway,
  * and not a standby (ADR 113).
  */
-import { liveIncarnations } from '../../../storage/journal/cluster-state.ts'
 import { isInternalBundle } from '../../../storage/journal/internal-bundles.ts'
 import { topicOfShard } from '../../../storage/journal/shards.ts'
 import type { JournalState } from '../../../storage/journal/state.ts'
 import type { Incarnation } from '../../../storage/types.ts'
 import type { Broker } from '../../api/common/services.ts'
 
-/** Marks a broker that prefers leaders as fronts, as an entry in the `host` of its incarnation. Releases up to 0.5.0 lack it. */
+/** An entry in the `host` of an incarnation. Release 0.10.0 prefers leaders as fronts only if all brokers have it. */
 export const frontsMark = { fronts: 'leaders' } as const
 
 /** Clients are moved only when the same brokers have led for this time. By then all brokers have read that in the journal. */
@@ -60,10 +59,8 @@ export class Leading {
   }
 }
 
-/** Empty while a broker lacks the mark, because all brokers must name the same front to a client. */
 function leadingIn(state: JournalState): Set<Incarnation> {
   const leading = new Set<Incarnation>()
-  if (liveIncarnations(state).some(({ host }) => host['fronts'] !== frontsMark.fronts)) return leading
   const coordinators = new Set<Incarnation>()
   for (const [id, { leader }] of state.leaders)
     if (isInternalBundle(id)) coordinators.add(leader)

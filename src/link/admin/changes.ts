@@ -1,6 +1,4 @@
 /** Creates, alters and deletes links, and restarts their mirrors. All functions throw ApiError. */
-import { linksLevel } from '../../../storage/journal/cluster-changes.ts'
-import { brokersBelow, raisesTo } from '../../../storage/journal/levels.ts'
 import { isCutOff, isMirror } from '../../../storage/journal/links.ts'
 import type { LinkRecord } from '../../../storage/journal/links.ts'
 import type { JournalState } from '../../../storage/journal/state.ts'
@@ -31,14 +29,6 @@ export async function createLink(context: AdminContext, input: Checked<'POST /li
     if (state.links.has(name))
       throw new ApiError(409, 'LINK_ALREADY_EXISTS', `the link ${name} already exists`, 'Use bayou link alter to change it.')
     if (state.links.size >= LINKS_MAX) throw new ApiError(403, 'POLICY_VIOLATION', `a cluster has at most ${LINKS_MAX} links`)
-    const behind = brokersBelow(state, linksLevel)
-    if (behind.length > 0)
-      throw new ApiError(
-        403,
-        'POLICY_VIOLATION',
-        `links need all brokers to run a release that has them`,
-        `Upgrade these brokers: ${behind.join(', ')}.`,
-      )
   }
   checkPatterns(input)
   admit(journal.state)
@@ -63,7 +53,7 @@ export async function createLink(context: AdminContext, input: Checked<'POST /li
   }
   await change(context, state => {
     admit(state)
-    return [...raisesTo(state, linksLevel), { type: 'link-set', link }]
+    return [{ type: 'link-set', link }]
   })
   log.info({ link: name, bootstrap, topics, groups, forward }, 'link created')
   await context.sync(name, SYNC_WAIT_MS)

@@ -152,7 +152,7 @@ class Promotion {
     const problem = report.problem ?? report.groupsProblem ?? this.#topics.flatMap(({ name }) => ofTopics.get(name) ?? [])[0]
     if (problem !== undefined) throw new SourceError(problem)
     const names = new Set(this.#topics.map(({ name }) => name))
-    const parted = partedApplication(this.#context.journal.state, this.#link.name, report.applications ?? [], names)
+    const parted = partedApplication(this.#context.journal.state, this.#link.name, report.applications, names)
     if (parted !== null) throw refusal(parted.message, parted.hint)
     // Until all schemas are copied, the registry here does not know which ids the source has used.
     if (report.schemas?.counts === null)

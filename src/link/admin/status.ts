@@ -78,14 +78,14 @@ export async function statusOf(context: AdminContext, link: LinkRecord): Promise
     problem: sync === null ? 'the coordinator is not responding' : (sync.problem ?? sync.groupsProblem ?? sync.schemas?.problem ?? null),
     mirrors: [...linked, ...skipped].sort((a, b) => (a.name < b.name ? -1 : 1)),
     copiedGroups: sync?.groups.map(group => ({ ...group, topics: [...group.topics] })) ?? [],
-    applications: sync?.applications?.map(one => shownApplication(context.journal.state, one)) ?? [],
+    applications: sync?.applications.map(one => shownApplication(context.journal.state, one)) ?? [],
     warnings: outsideWarnings(name, reports),
     copiedSchemas: sync?.schemas?.counts ? { ...sync.schemas.counts, warnings: [...sync.schemas.warnings] } : null,
   }
 }
 
 function outsideWarnings(link: string, reports: readonly LinkReport[]): LinkStatus['warnings'] {
-  const refused = Array.from(new Set(reports.flatMap(report => report.refused ?? [])), topic => ({
+  const refused = Array.from(new Set(reports.flatMap(report => report.refused)), topic => ({
     topic,
     message: `a client tried to create the topic ${topic}, which exists on the source cluster. ${linkOrExclude(link, topic)}`,
   }))

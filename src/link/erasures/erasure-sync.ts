@@ -113,7 +113,7 @@ export class ErasureSync {
       searches: [],
       gaps: [GAP],
     })
-    const outcome = await journal.append(state => (obstacleTo('erase', topic, state) === null ? beginning(state, name) : []), {
+    const outcome = await journal.append(state => (obstacleTo('erase', topic, state) === null ? beginning(name) : []), {
       signal: scope.signal,
     })
     if (outcome.kind === 'appended' && outcome.changes.length > 0)

@@ -154,13 +154,13 @@ export class Backfill {
   }
 
   async #step(leftBytesMax: number): Promise<'done' | 'more' | 'later'> {
-    const { table, config, encoding, isSplit, scope } = this.#shard
+    const { table, config, isSplit, scope } = this.#shard
     if (isSplit) await table.poll()
     if (!isAuto(config.values) && (config.values !== undefined || this.#typing === null)) {
       await this.#endSwap()
       return (await this.#commit(null)) ? 'done' : 'more'
     }
-    if (scope.isClosed || table.suspended !== null || !(await encoding.mayWrite(config.values))) return 'later'
+    if (scope.isClosed || table.suspended !== null) return 'later'
     await this.#yieldIfLarge()
     const before = this.#typing
     const [columns, seen] = [valueFieldsOf(this.#snapshot.metadata), [...this.#snapshot.allFiles()]]

@@ -78,8 +78,6 @@ export interface NumberRowsOptions extends RowPlacement {
   /** Partitions per shard. Only partitions of one shard share a file; by default all do. */
   readonly shardWidth?: number
   readonly compression: PageCompression
-  /** Whether the columns get Parquet field ids. */
-  readonly fieldIds?: boolean
 }
 
 export interface NumberedFile extends WrittenFile {
@@ -268,10 +266,10 @@ function writeOwnColumns(
   { view, keyed, vectors, bySchema }: Piece,
   partitions: readonly (readonly [number, PartitionRows])[],
   nextOffsets: Map<number, number>,
-  { fields, timestampMs, sharesFiles, compression, fieldIds = false }: NumberRowsOptions,
+  { fields, timestampMs, sharesFiles, compression }: NumberRowsOptions,
   columns: RowColumns,
 ): { readonly written: NumberedFile; readonly order: Int32Array } {
-  const writer = new TopicFileWriter(columns, { compression, fieldIds, rowGroupBytes: Infinity })
+  const writer = new TopicFileWriter(columns, { compression, rowGroupBytes: Infinity })
   const documentAt = documentBytes(fields, vectors, { partitionValues: {} })
   const templates = vectors.get(templateColumn)
   const valueOf = (row: number): Uint8Array | null => {

@@ -241,13 +241,6 @@ test('a file that fails again and again with its schemas is written without them
   await assertComesBack(table)
 })
 
-test('messages are stored as bytes while the cluster has an older broker', async () => {
-  const table = new SchemaTable()
-  table.hasLevel = false
-  await table.write([framed((await table.register('users', userSchema)).id, user(1))])
-  assert.deepEqual([table.columns(), table.asked], [{}, []])
-})
-
 for (const format of ['schema', 'json', 'bytes'] as const) {
   test(`keys of all formats are in keyFields, beside ${format} values and tombstones`, async () => {
     const table = new SchemaTable({ format, keyFormat: 'schema' })

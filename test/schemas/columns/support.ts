@@ -54,7 +54,6 @@ export class SchemaTable extends JsonTable {
   readonly layouts: SchemaLayouts
   /** Runs before each lookup, which it can delay or fail. */
   beforeLookup = async (): Promise<void> => undefined
-  hasLevel = true
 
   constructor(values: Partial<ValuesConfig> = {}, columns: readonly unknown[] = []) {
     super(200, columns)
@@ -71,7 +70,7 @@ export class SchemaTable extends JsonTable {
     const patience = new PatientLookup(env, new AbortController().signal, warn)
     const layouts = (this.layouts = new SchemaLayouts({ lookup, patience, jobs: registry.jobs, warn }))
     const topic = { config: this.config, table: { isLoaded: true, snapshot: this } }
-    this.encoding = new TypedEncoding(topic as never, parquet, { clock: env.clock, layouts, warn, reachLevel: async () => this.hasLevel })
+    this.encoding = new TypedEncoding(topic as never, parquet, { clock: env.clock, layouts, warn })
   }
 
   async register(subject: string, text: string, type: SchemaType = 'AVRO'): Promise<{ id: number; guid: string }> {

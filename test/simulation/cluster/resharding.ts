@@ -1,7 +1,5 @@
 /** Splits and joins of the shards of topics. Each is tried a few times, because it may have to wait for transactions. */
-import { reshardingLevel } from '../../../storage/journal/cluster-changes.ts'
 import type { Resharding } from '../../../storage/journal/cluster-changes.ts'
-import { raisesTo } from '../../../storage/journal/levels.ts'
 import { partitionsOf, shardConfig, shardIdsOf } from '../../../storage/journal/shards.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import type { ClusterWorld } from './world.ts'
@@ -39,9 +37,7 @@ export async function pinShards(world: ClusterWorld, broker: SimBroker): Promise
   if (topic === null) return
   const configs = { ...topic.configs, [shardConfig]: String(world.env.below(topic.partitions + 1)) }
   await broker.perform(() =>
-    broker.change(state =>
-      state.topics.has(topic.id) ? [...raisesTo(state, reshardingLevel), { type: 'topic-configs-set', id: topic.id, configs }] : [],
-    ),
+    broker.change(state => (state.topics.has(topic.id) ? [{ type: 'topic-configs-set', id: topic.id, configs }] : [])),
   )
 }
 

@@ -240,19 +240,3 @@ for (const whose of ['one broker', 'all brokers'])
     assert.ok(wrong <= 1.02 * (await requests()))
     assert.deepEqual([routesOf(cluster), await servingIds(cluster)], [[], [0, 1, 2]])
   })
-
-clusterTest('no broker withdraws while one without pulses serves', async cluster => {
-  const [a] = await cluster.start(2)
-  const old = await cluster.add(2, { hasLifelines: false })
-  cluster.network.drop(around(a))
-  await cluster.pass(40_000)
-  assert.deepEqual(
-    [a.host.routes, await servingIds(cluster)],
-    [
-      ['reconnecting', 'store'],
-      [0, 1, 2],
-    ],
-  )
-  await old.stop()
-  await cluster.until(async () => (await servingIds(cluster)).length === 1)
-})

@@ -1,7 +1,5 @@
 /** A broker gets topics, and is ready, only when a peer has reached it. */
 import assert from 'node:assert/strict'
-import { shardsLevel } from '../../../storage/journal/cluster-changes.ts'
-import { raisesTo } from '../../../storage/journal/levels.ts'
 import { shardConfig, shardIdsOf } from '../../../storage/journal/shards.ts'
 import { clusterTest } from './support.ts'
 import type { Members, TestNode } from './support.ts'
@@ -36,7 +34,6 @@ clusterTest(
 
 clusterTest('it gets no shard of a new topic', async cluster => {
   const [a, b] = await cluster.start(2)
-  await a.broker.journal.append(state => raisesTo(state, shardsLevel))
   await addStale(cluster, 2)
   const id = await a.createTopic(6, { [shardConfig]: '1' })
   const { leaders, topics } = a.broker.journal.state

@@ -25,8 +25,7 @@ async function load(cluster: Members, topics: readonly string[], megabytes: numb
 const startsOf = ({ broker }: TestNode, id: string): number[] => shardsOf(broker.journal.state.topics.get(id)!).map(({ first }) => first)
 
 async function pin({ broker }: TestNode, id: string, width: number): Promise<void> {
-  const raises = [3, 4, 5].filter(level => level > broker.journal.state.level).map(level => ({ type: 'level-raised', level }) as const)
-  await broker.journal.append(() => [...raises, { type: 'topic-configs-set', id, configs: { [shardConfig]: String(width) } }])
+  await broker.journal.append(() => [{ type: 'topic-configs-set', id, configs: { [shardConfig]: String(width) } }])
 }
 
 clusterTest('a busy topic spreads over all brokers, stays so at a lower rate, and is joined when it has been quiet', async cluster => {

@@ -113,8 +113,9 @@ export class Members {
       rack,
       addressOf,
       hasLifelines = true,
+      release,
       ...options
-    }: Partial<MemberOptions> & { rack?: string; addressOf?: TestNode; hasLifelines?: boolean } = {},
+    }: Partial<MemberOptions> & { rack?: string; addressOf?: TestNode; hasLifelines?: boolean; release?: string } = {},
     node = new TestNode(),
   ): Promise<TestNode> {
     const { clock, random, uuid } = this.env
@@ -168,7 +169,7 @@ export class Members {
           },
           earlierCuts: node.earlierCuts,
         })
-        return node.member.join({ ...deps, registration }, {})
+        return node.member.join({ ...deps, registration }, release === undefined ? {} : { release })
       },
     })
     return node

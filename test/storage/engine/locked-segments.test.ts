@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { MovedError } from '../../../storage/backup/errors.ts'
 import { LaneReader } from '../../../storage/backup/lanes.ts'
 import { StorageEngine } from '../../../storage/engine/engine.ts'
-import { skipsLevel } from '../../../storage/journal/cluster-changes.ts'
 import { decodeCluster, encodeCluster, skipsOf } from '../../../storage/journal/cluster-state.ts'
 import { jsonFields } from '../../../storage/journal/json-fields.ts'
 import { findBatches } from '../../../storage/lane/find-batches.ts'
@@ -136,17 +135,13 @@ const withoutSkip = {
     let dead = 4
     faults.isLocked = key => key === keyOf(1) && dead-- > 0
   },
-  'while a broker of an earlier release runs': async ({ broker, lock }) => {
-    await broker.journal.append(() => [{ type: 'incarnation-started', brokerId: 9, host: {}, level: skipsLevel - 1 }])
-    lock(1)
-  },
 }
 
 for (const [when, prepare] of Object.entries(withoutSkip)) {
-  scene(`the journal keeps its level ${when}`, async s => {
-    await prepare(s)
+  scene(`no segment is skipped ${when}`, async s => {
+    prepare(s)
     assert.deepEqual(await s.produce(2), ['durable', 'durable'])
-    assert.ok(s.env.nowMs > 20_000 && s.broker.journal.state.level < skipsLevel)
+    assert.ok(s.env.nowMs > 20_000 && s.broker.journal.state.incarnations.values().every(({ skips }) => skips === undefined))
   })
 }
 

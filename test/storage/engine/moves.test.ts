@@ -179,7 +179,7 @@ simulated('a store of level 1 opens, also if its last start has crashed', async 
 
   assert.deepEqual(await offsets(await TestBroker.start(env, store, { isReadOnly: true }), topic), [0, 1])
   const next = await start(7)
-  assert.deepEqual([await offsets(next, topic), next.warnings, next.journal.state.level], [[0, 1], [], 2])
+  assert.deepEqual([await offsets(next, topic), next.warnings, next.journal.state.level], [[0, 1], [], 7])
 })
 
 simulated('a take-over opens its topics in slices, between which some may be deleted', async start => {

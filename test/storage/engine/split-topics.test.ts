@@ -41,16 +41,6 @@ for (const isResponse of [false, true]) {
   })
 }
 
-simulated('a shard that is led by an earlier release gets no call that it does not know', async scene => {
-  const { journal } = scene.leaderOf(2)
-  const first = scene.leaderOf(0).engine.incarnation
-  const { incarnations } = journal.state
-  incarnations.set(first, { ...incarnations.get(first), level: 4 })
-  await scene.plain(2, 'alone')
-  await scene.leaderOf(2).flushed(scene.topic, 2)
-  assert.deepEqual([await scene.versions(), scene.calls.includes('commitPart')], [['alone'], false])
-})
-
 simulated('a transaction waits for its marker in another shard, and is then one version', async scene => {
   await scene.plain(0, 'before')
   await scene.write(7, 0, 'a')

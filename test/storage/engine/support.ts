@@ -7,7 +7,6 @@ import type { Env } from '../../../storage/env.ts'
 import { StorageEngine } from '../../../storage/engine/engine.ts'
 import type { EngineDependencies, EngineOptions } from '../../../storage/engine/engine-dependencies.ts'
 import type { ShardRequest } from '../../../storage/shard/shard-network.ts'
-import { shardsLevel } from '../../../storage/journal/cluster-changes.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import { newLocation } from '../../../storage/journal/locations.ts'
 import { shardConfig } from '../../../storage/journal/shards.ts'
@@ -162,7 +161,6 @@ export class TestBroker {
     const id = this.engine.env.uuid()
     const configs = { [shardConfig]: String(width) }
     await this.journal.append(state => [
-      ...(state.level < shardsLevel ? [{ type: 'level-raised' as const, level: shardsLevel }] : []),
       {
         type: 'topic-created',
         topic: { id, name, partitions, configs, location: newLocation(state, name, id), createdMs: 0, internal: false },

@@ -1,7 +1,6 @@
 /** Every pair of operations on a topic has a stated outcome, and the fold accepts what the rules let through. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { allowShards } from '../../../src/topics/shards.ts'
 import { clusterLevel } from '../../../storage/journal/cluster-changes.ts'
 import type { JournalChange, TopicRecord } from '../../../storage/journal/entries.ts'
 import { raisesTo } from '../../../storage/journal/levels.ts'
@@ -10,7 +9,7 @@ import { attachedLocation } from '../../../storage/journal/locations.ts'
 import { obstacleTo, topicOperations } from '../../../storage/journal/obstacles.ts'
 import type { TopicOperation } from '../../../storage/journal/obstacles.ts'
 import { levelToReshard } from '../../../storage/journal/resharding.ts'
-import { shardConfig, withConfigs } from '../../../storage/journal/shards.ts'
+import { shardConfig } from '../../../storage/journal/shards.ts'
 import { JournalFold, emptyJournalState } from '../../../storage/journal/state.ts'
 import type { JournalState } from '../../../storage/journal/state.ts'
 import { canReshard } from '../../../storage/recovery/transfers.ts'
@@ -186,15 +185,10 @@ test('a refusal names the topic, the link and what was to be changed', () => {
   })
 })
 
-test('the split of a mirror is void at level 5, as in 0.3.0, and waits for brokers of that release', () => {
+test('the split of a mirror is void at level 5, as in 0.3.0', () => {
   const state = stateAfter(['mirror'])!
   const [raise, split] = changesOf.reshard(topicIn(state), state)
   assert.deepEqual([state.level, raise], [5, { type: 'level-raised', level: 6 }])
   assert.equal(new JournalFold(state).change(state.version + 1, 0, split!), false)
   assert.equal(canReshard(state, split), true)
-  const mixed = after(state, [{ type: 'incarnation-started', brokerId: 1, host: {}, level: 5 }], 'an older broker')
-  assert.equal(canReshard(mixed, split), false)
-  const pinned = withConfigs(topicIn(mixed), { [shardConfig]: '4' })
-  assert.match(allowShards(mixed, topicIn(mixed), pinned).message, /Upgrade these brokers: 1\.$/)
-  assert.equal(canReshard(after(mixed, origins['promoted']!.slice(1), 'a promotion'), split), true)
 })

@@ -279,21 +279,18 @@ for (const isReplaced of [false, true]) {
   })
 }
 
-test('a journal that keeps growing is raised to the level of trims, and a quiet one is not', async () => {
-  const { store, journal, keys } = await clusterAt(2)
+test('the duty trims once per retention', async () => {
+  const { store, journal, keys } = await clusterAt()
   let nowMs = 0
   const env = { ...testEnv(1n), clock: { ...realClock, monotonic: () => nowMs } }
-  const options = { retentionMs: journalRetentionMinMs, raiseAfterEntries: 20, entriesMin: 5 }
+  const options = { retentionMs: journalRetentionMinMs, entriesMin: 5 }
   const duty = journalTrimDuty({ env, store, journal }, options)
   const look = async (entries: number, afterMs = options.retentionMs) => {
     for (let i = 0; i < entries; i++) await allocate(journal)
     nowMs += afterMs
     return await duty.begin(new Scope(realClock))()
   }
-  await look(19)
-  assert.equal(journal.state.level, 2)
-  await look(1)
-  assert.equal(journal.state.level, trimLevel)
+  await look(20)
   await look(10)
   await look(10)
   const objects = (await keys(journalPrefix)).length

@@ -12,8 +12,6 @@ import { concerns, listFollowers } from '../../../../storage/erasure/followers.t
 import type { Follower } from '../../../../storage/erasure/followers.ts'
 import { ErasureRefusedError } from '../../../../storage/erasure/failures.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
-import { erasuresLevel } from '../../../../storage/journal/erasures.ts'
-import { brokersBelow } from '../../../../storage/journal/levels.ts'
 import { isMirror } from '../../../../storage/journal/links.ts'
 import { obstacleTo } from '../../../../storage/journal/obstacles.ts'
 import { possibleShardIds } from '../../../../storage/journal/shards.ts'
@@ -34,7 +32,7 @@ import type { BrokerContext } from './context.ts'
 import { holdUpOf } from './erasure-progress.ts'
 import { selectRecords } from './erasure-selection.ts'
 import { hidingTopics } from '../derived/hidden-topics.ts'
-import { notesOf, unsearchedBy, unsearchedByOlder } from '../derived/unreached.ts'
+import { notesOf, unsearchedBy } from '../derived/unreached.ts'
 
 /** Limits the running erasures, because each has its own loop on the coordinator and rewrites files independently. */
 const RUNNING_MAX = 100
@@ -69,11 +67,7 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const told = {
         warnings: [...warnings, ...copyWarnings(topic, context)],
         sideEffects: [...sideEffects, ...effects, ...derivedEffects(topic, ancestry, context).map(hide)],
-        notReached: [
-          ...gaps,
-          ...copies.notReached,
-          ...notesOf([...unsearchedBy(topic.id, ancestry), ...unsearchedByOlder(topic.id, ancestry)]).map(hide),
-        ],
+        notReached: [...gaps, ...copies.notReached, ...notesOf(unsearchedBy(topic.id, ancestry)).map(hide)],
       }
       return { records: countOf(positions), partitions, quarantined, ...told }
     }),
@@ -101,12 +95,11 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const followers = await listFollowers(store)
       const searchedMs = Math.floor(env.clock.now())
       const fingerprints = await leaveFingerprints(facts, selection, { store, env, parquet: parts.parquet, signal: context.signal })
-      const gaps = [...selection.gaps, ...notesOf(unsearchedByOlder(topic.id, await readAncestry(store, journal.state)))]
       const place = { clusterId: journal.state.clusterId!, ...(isMirror(topic) && { link: topic.mirror.link }) }
-      await writeOrder(store, { ...facts, ...place, ends, positions, searchedMs, fingerprints, gaps })
+      await writeOrder(store, { ...facts, ...place, ends, positions, searchedMs, fingerprints, gaps: selection.gaps })
       const outcome = await appendChange(journal, env.clock, state => {
         const reason = obstacleIn(state, topic)
-        return reason === null ? beginning(state, facts) : { kind: 'refused' as const, reason }
+        return reason === null ? beginning(facts) : { kind: 'refused' as const, reason }
       })
       if (outcome.kind === 'refused') {
         // Delete the order, the object that `writeOrder` has stored, or a restore would carry out the refused erasure.
@@ -201,8 +194,6 @@ function obstacleIn(state: JournalState, topic: TopicRecord): ApiError | null {
       ? refusal(message, obstacle.hint)
       : new ApiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', message, obstacle.hint)
   }
-  const older = brokersBelow(state, erasuresLevel)
-  if (older.length > 0) return refusal(`some brokers are still running an older release (${older.join(', ')})`, 'Finish the upgrade first.')
   if (state.erasures.size < RUNNING_MAX) return null
   return new ApiError(
     503,

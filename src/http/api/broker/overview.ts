@@ -21,7 +21,7 @@ export function troublesOf({ broker: { journal, env } }: AdminParts, answers: St
   return answers.flatMap(({ broker: { brokerId: id, incarnation }, report }) => {
     const isPassing = isStartingOrStopping(journal.state, incarnation, env.clock.now())
     if (report === null) return [{ reason: `broker ${id} is not responding`, isRestart: isPassing }]
-    const { status, troubledTables, unserved = [] } = report
+    const { status, troubledTables, unserved } = report
     const isRestart = status.notReady === 'stopping' || (status.notReady === 'recovering' && isPassing)
     const others = [
       ...unserved.map(what => `broker ${id} cannot serve ${what}`),
@@ -43,8 +43,8 @@ export async function overviewOf(parts: AdminParts): Promise<Overview> {
   const answers = await askAll(parts, 'status')
   const reports = answers.flatMap(({ report }) => report ?? [])
   const reasons = troublesOf(parts, answers).map(({ reason }) => reason)
-  reasons.push(...new Set(reports.flatMap(({ storeErrors = [] }) => storeErrors.map(text => text.replace(/\.$/, '')))))
-  const isStoreFull = reports.some(report => report.isStoreFull === true)
+  reasons.push(...new Set(reports.flatMap(({ storeErrors }) => storeErrors.map(text => text.replace(/\.$/, '')))))
+  const isStoreFull = reports.some(report => report.isStoreFull)
   const { own = [], internal = [] } = Object.groupBy(broker.topics.all(), topic => (topic.internal ? 'internal' : 'own'))
   return {
     clusterId: broker.clusterId,

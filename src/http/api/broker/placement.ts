@@ -19,7 +19,7 @@ export function placementOf(packing: Packing, config: Config): NonNullable<Overv
     case 'off':
       return {
         mode: 'spread',
-        reason: `leaders cannot be packed onto one broker, because these brokers run an older release or have different settings: ${packing.refusing.join(', ')}`,
+        reason: `leaders cannot be packed onto one broker, because these brokers have different settings: ${packing.refusing.join(', ')}`,
       }
     case 'spread':
       return {

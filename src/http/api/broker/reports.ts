@@ -5,7 +5,6 @@
 import { withoutPasswords } from '../../../config/printable.ts'
 import { sections, settingOf } from '../../../config/settings.ts'
 import type { LiveBroker } from '../../../cluster/leaders.ts'
-import { takesForwardedRequests } from '../../../front/leader-lookup.ts'
 import type { Question } from '../../../lag/record-times.ts'
 import { probeSource } from '../../../link/admin/probe.ts'
 import type { SourceSettings } from '../../../link/source/source.ts'
@@ -78,7 +77,7 @@ export async function ownReport(parts: AdminParts, name: string, argument: strin
   return Object.hasOwn(reports, name) ? await reports[name as Name](parts, argument) : null
 }
 
-/** Gets a report from a broker, which may be this one. Returns null if that broker does not answer or runs an earlier release. */
+/** Gets a report from a broker, which may be this one. Returns null if that broker does not answer. */
 export async function askBroker<N extends Name>(
   parts: AdminParts,
   { incarnation }: LiveBroker,
@@ -88,7 +87,6 @@ export async function askBroker<N extends Name>(
 ): Promise<Report<N> | null> {
   const { broker } = parts
   if (incarnation === broker.engine.incarnation) return (await ownReport(parts, name, argument)) as Report<N>
-  if (!takesForwardedRequests(broker, incarnation)) return null
   const response = await broker.peers.send(incarnation, AskReport, 0, { name, argument }, timeoutMs, name).catch(unanswered)
   return response === null ? null : (JSON.parse(new TextDecoder().decode(response.json)) as Report<N> | null)
 }

@@ -17,7 +17,7 @@ const TABLES_AT_ONCE = 16
 interface ShardSize {
   readonly name: string
   readonly bytes: number
-  /** Only of a derived topic, and not from a broker of an earlier release. */
+  /** Only of a derived topic. */
   readonly rows?: number | null
 }
 

@@ -15,12 +15,12 @@ export interface StatusReport {
   readonly groups: number
   /** The number of tables into which records cannot be flushed. */
   readonly troubledTables: number
-  /** What the broker cannot serve (groups, share groups, transactions or schemas), and why. Brokers of release 0.2.0 do not send it. */
-  readonly unserved?: readonly string[]
-  /** The errors that the checks of the store have found. Brokers before release 0.6.0 do not send it. */
-  readonly storeErrors?: readonly string[]
+  /** What the broker cannot serve (groups, share groups, transactions or schemas), and why. */
+  readonly unserved: readonly string[]
+  /** The errors that the checks of the store have found. */
+  readonly storeErrors: readonly string[]
   /** Whether one of these errors is that the store is full. */
-  readonly isStoreFull?: boolean
+  readonly isStoreFull: boolean
   readonly usage: Usage
 }
 

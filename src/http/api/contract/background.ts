@@ -60,9 +60,7 @@ const backgroundWork = z.object({
   hidden: z
     .object({ erasures: z.int(), duties: z.int() })
     .describe('Number of erasures and background tasks that the caller may not list.'),
-  unanswered: z
-    .array(z.int())
-    .describe('Ids of brokers whose tasks are missing from the response, because they did not respond or run an older release.'),
+  unanswered: z.array(z.int()).describe('Ids of brokers whose tasks are missing from the response, because they did not respond.'),
 })
 export type BackgroundWork = z.infer<typeof backgroundWork>
 

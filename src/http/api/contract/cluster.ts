@@ -219,9 +219,7 @@ export const clusterRoutes = {
     input: nothing,
     output: z.object({
       duties: z.array(duty),
-      unanswered: z
-        .array(z.int())
-        .describe('Ids of brokers whose tasks are missing from the response, because they did not respond or run an older release.'),
+      unanswered: z.array(z.int()).describe('Ids of brokers whose tasks are missing from the response, because they did not respond.'),
     }),
   },
   'GET /doctor': {

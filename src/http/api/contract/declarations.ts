@@ -28,9 +28,8 @@ export const declarationRoutes = {
       unchanged: z.int().describe('Number of entries that already match the cluster.'),
       notes: z
         .array(z.string())
-        .optional()
         .describe(
-          'Notes on what remains in the cluster although the file omits it, and on ACLs that are interpreted literally but were probably meant differently. Absent before 0.7.0.',
+          'Notes on what remains in the cluster although the file omits it, and on ACLs that are interpreted literally but were probably meant differently.',
         ),
     }),
   },

@@ -56,10 +56,7 @@ export const securityRoutes = {
     exposes: 'change',
     input: user,
     output: z.object({
-      warnings: z
-        .array(z.string())
-        .optional()
-        .describe("Warnings about derived topics that keep running with the deleted user's permissions. Absent before 0.9.0."),
+      warnings: z.array(z.string()).describe("Warnings about derived topics that keep running with the deleted user's permissions."),
     }),
   },
   'GET /acls': {

@@ -46,14 +46,12 @@ export async function fieldWarnings(
     const stored = positions[at]!.flatMap(one => presentNote(one.leftOut, plan.sources[at]!, topic, parts.broker) ?? [])
     const [records = 0, earlier = 0] = (['records', 'earlier'] as const).map(part => stored.reduce((sum, note) => sum + note[part], 0))
     const [shown, names] = [source?.name ?? name, new Set<string>()]
-    // A leader of an earlier release has its count only in memory.
-    const count = stored.length === 0 && notes[id]?.examples === undefined ? leftOut : records
-    if (count > 0 && source !== null && caller.permission.allows('records') && caller.may(onTopic('READ', source.name))) {
+    if (records > 0 && source !== null && caller.permission.allows('records') && caller.may(onTopic('READ', source.name))) {
       const examples = records > leftOut ? stored.flatMap(note => note.examples).slice(0, 2 * EXAMPLES_MAX) : []
       for (const field of [...(await namesIn(examples, topic, at, source, context)), ...fields]) names.add(field)
     }
     const named = names.size === 0 ? '' : `: ${[...names].slice(0, NOTED_FIELDS_MAX).join(', ')}`
-    if (count > 0) warnings.push(`A star has left out new fields in ${count} of the records of ${shown}${named}. ${again}`)
+    if (records > 0) warnings.push(`A star has left out new fields in ${records} of the records of ${shown}${named}. ${again}`)
     if (earlier > 0)
       warnings.push(`The rows of ${earlier} of the records of ${shown} lack fields that the star of an earlier query has left out.`)
     for (const part of hidden)

@@ -2,7 +2,6 @@
 import type { Ancestry } from '../../../../storage/erasure/ancestry.ts'
 import type { NamedTopic } from '../../../../storage/erasure/documents.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
-import { liveIncarnations } from '../../../../storage/journal/cluster-state.ts'
 import { storedTopic } from '../../../../storage/journal/soft-deleted-topics.ts'
 import type { TopicId } from '../../../../storage/types.ts'
 
@@ -59,14 +58,4 @@ export function unsearchedBy(topicId: TopicId, ancestry: Ancestry): Gap[] {
       ...gapsIn([...ancestry.childrenOf(id), ...ancestry.orphansOf(id)], `that may stem from the deleted topic ${name}`, ancestry),
     ]),
   ]
-}
-
-/**
- * Returns notes about all descendants while a broker of release 0.4.0 runs, since any broker may become the first coordinator. That release
- * finds derived rows only by their origins (the source records that they name), and its receipts do not say what this misses.
- */
-export function unsearchedByOlder(topicId: TopicId, ancestry: Ancestry): Gap[] {
-  if (liveIncarnations(ancestry.state).every(({ host }) => host['release'] !== undefined)) return []
-  const descendants = [...ancestry.childrenOf(topicId), ...ancestry.orphansOf(topicId)]
-  return gapsIn(descendants, 'that a broker of 0.4.0, which still runs, would not find', ancestry)
 }
