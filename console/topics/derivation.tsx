@@ -2,7 +2,7 @@
 import { Fragment } from 'react'
 import type { ReactNode } from 'react'
 import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
-import { recordIn, recordText } from '../../src/http/api/contract/failed-record.ts'
+import { recordText } from '../../src/http/api/contract/failed-record.ts'
 import { count, plural, sentence } from '../lib/format.ts'
 import { href } from '../lib/router.ts'
 import { Notice } from '../ui/states.tsx'
@@ -13,16 +13,16 @@ const titles = {
   stopped: 'This derived topic has stopped.',
 }
 
-export function Derivation({ derived: { name, state, problem, sql, sources, failed, warnings } }: { derived: DerivedTopic }): ReactNode {
+export function Derivation({
+  derived: { name, state, problem, failedRecord: record, sql, sources, failed, warnings },
+}: {
+  derived: DerivedTopic
+}): ReactNode {
   const tone = state === 'stopped' ? 'danger' : state === 'paused' || problem !== null || warnings.length > 0 ? 'warning' : 'plain'
-  const record = recordIn(
-    problem ?? '',
-    sources.map(source => source.name),
-  )
   return (
     <Notice tone={tone} title={titles[state]} details={sql?.trim() ?? ''}>
       {problem !== null && `${sentence(problem)} `}
-      {record !== null && (
+      {record !== undefined && (
         <>
           <a href={href(['topics', record.source, 'messages'], { partition: record.partition, offset: record.offset })}>
             View the {recordText(record)}

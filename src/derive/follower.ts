@@ -1,5 +1,5 @@
 /** Runs one definition of a derived topic: a Kafka client inside the broker that fetches, evaluates and commits in steps (ADR 79). */
-import type { Derivation } from '../../storage/journal/derivations.ts'
+import type { Derivation, FailedRecord } from '../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { failure } from '../calls/calls.ts'
 import type { Asking } from '../calls/calls.ts'
@@ -64,6 +64,16 @@ const SCHEMA_WAIT_MS = 300_000
 /** Errors of Kafka after which the same step would fail again. */
 const LASTING = /AUTHORIZATION_FAILED$|^(INVALID_(RECORD|CONFIG|TOPIC_EXCEPTION)|MESSAGE_TOO_LARGE|POLICY_VIOLATION)$/
 
+/** A source record has stopped the topic. */
+class RecordError extends StopError {
+  readonly record: FailedRecord
+
+  constructor(record: FailedRecord, message: string) {
+    super(message)
+    this.record = record
+  }
+}
+
 export class Follower implements Supervised {
   readonly supervisor: Supervisor
   readonly #parts: FollowerParts
@@ -118,11 +128,12 @@ export class Follower implements Supervised {
     }
   }
 
-  async stop(reason: string): Promise<void> {
+  async stop(reason: string, error: StopError): Promise<void> {
+    const failedRecord = error instanceof RecordError ? error.record : undefined
     const { broker } = this.#parts
     const isCurrent = (current: Derivation): boolean => current.revision === this.#derivation.revision
     const after = await changeDerivation(broker, this.#topic, current =>
-      isCurrent(current) ? { ...current, state: 'stopped', reason } : current,
+      isCurrent(current) ? { ...current, state: 'stopped', reason, failedRecord } : current,
     )
     if (after.derivation?.reason === reason) broker.log.error({ topic: this.#topic.name, reason }, 'a derived topic has stopped')
   }
@@ -238,8 +249,10 @@ export class Follower implements Supervised {
     source.failuresInARow = result?.failuresInARow ?? source.failuresInARow
     if (stoppedBy === null) return []
     const { name } = this.#topic
-    const failed = `the ${recordText({ ...stoppedBy, source: source.topic.name })} failed: ${causeText(stoppedBy)}`
-    step.stop = new StopError(
+    const record = { source: source.topic.name, partition: stoppedBy.partition, offset: stoppedBy.offset }
+    const failed = `the ${recordText(record)} failed: ${causeText(stoppedBy)}`
+    step.stop = new RecordError(
+      record,
       this.#derivation.onError === 'stop'
         ? `${failed}. Change the query, or skip and log such records with: bayou derive alter ${name} --on-error list`
         : `after ${FAILURES_IN_A_ROW_MAX} consecutive failures, ${failed}. Run bayou derive errors ${name}, then alter or resume the topic`,

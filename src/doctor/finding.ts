@@ -1,6 +1,5 @@
 /** The result of a check. */
-import { shownFlaw } from '../../storage/delta/flaw-texts.ts'
-import { decodeFlaw } from '../../storage/old-formats/sentences.ts'
+import { partsOfFlaw } from '../../storage/delta/flaws.ts'
 import { capitalized } from '../config/capitalized.ts'
 import { withoutPasswords } from '../config/printable.ts'
 
@@ -29,7 +28,7 @@ export function ok(id: string, subject: string, message: string): Finding {
  */
 export function findingOfFlaws(id: string, topic: string, summary: string, flaws: readonly string[]): Finding[] {
   if (flaws.length === 0) return []
-  const parts = flaws.map(shownFlaw).map(decodeFlaw)
+  const parts = flaws.map(partsOfFlaw)
   const message = `${summary}: ${parts.map(({ problem }) => problem).join('; ')}.`
   const advice = `Suggested fix: ${[...new Set(parts.map(({ remedy }) => remedy))].join('; ')}.`
   return [{ id, severity: 'warning', subject: `topic ${topic}`, message, advice }]

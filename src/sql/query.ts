@@ -11,6 +11,7 @@ import type { TopicId } from '../../storage/types.ts'
 import type { Column, Inspection, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
 import { withMessageFields } from './fields/message-fields.ts'
+import type { WarningCode } from './fields/message-fields.ts'
 import { topicViewOf } from './fields/topic-view.ts'
 import type { FieldServices, TopicView } from './fields/topic-view.ts'
 import type { Job } from './job.ts'
@@ -50,6 +51,7 @@ export interface Answer {
   readonly truncated: boolean
   readonly tables: { name: string; version: number | null; files: number; bytes: number }[]
   readonly warnings: string[]
+  readonly warningCodes: ReadonlySet<WarningCode>
 }
 
 /** A table name in the statement, in one spelling. */
@@ -106,6 +108,7 @@ async function answer(
 ): Promise<Answer> {
   for (const source of sources.values()) source.rows = await job.mount(source.table)
   const warnings: string[] = []
+  const warningCodes = new Set<WarningCode>()
   const definitions: string[] = []
   const renames: Rename[] = []
   const views: TopicView[] = []
@@ -137,7 +140,7 @@ async function answer(
   const renamed = withRenames(sql, renames)
   const select = () => job.selectJson(renamed, limit)
   const { columns, rows, rowCount, cutAt } = await withMessageFields(
-    { job, sql, renamed, views, inspection, services: topics, warnings, keepsFirstValues },
+    { job, sql, renamed, views, inspection, services: topics, warnings, warningCodes, keepsFirstValues },
     select,
   )
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
@@ -148,7 +151,7 @@ async function answer(
     version: table.version,
     ...job.readOf(table, current),
   }))
-  return { columns, rows, truncated: cutAt !== null, tables, warnings }
+  return { columns, rows, truncated: cutAt !== null, tables, warnings, warningCodes }
 }
 
 function ofMaintainedRows(view: TopicView, { columns, files }: MaintainedRows): TopicView {

@@ -22,10 +22,10 @@ export interface Flaw {
 }
 
 const LACKS_KEYS =
-  'changes without a key are left out; give the table a primary key or the connector message.key.columns, and take a new snapshot'
+  'change events without a key are skipped; add a primary key to the source table or set message.key.columns in the connector, and take a new snapshot'
 
 const LACKS_DOCUMENTS =
-  'changes came without their row or document; send these again, and with MongoDB set capture.mode=change_streams_update_full'
+  'some change events arrived without their row or document; resend these events, and with MongoDB set capture.mode=change_streams_update_full'
 
 const ROWS_AS_TEXT =
   'each row is JSON in one column, because it has more fields than the topic has columns; ' +
@@ -33,13 +33,13 @@ const ROWS_AS_TEXT =
 
 const MIXED_TABLES =
   'the topic has several tables, and rows were merged without their table, as by release 0.3.0; ' +
-  'send a truncate, and take a new snapshot (docs/CDC.md)'
+  'send a truncate event, and take a new snapshot (docs/CDC.md)'
 
 const RETURNED_ROWS =
   'rows that were deleted are back, because the connector has repeated changes that are older than the deletes which the table remembers; ' +
   'wait until it has repeated these deletes too'
 
-const NO_COLUMNS = 'rows have NULL in the columns of their messages, because the format is bytes; bayou.value.format=auto fills them'
+const NO_COLUMNS = 'some rows have NULL in the columns of their messages, because the format is bytes; bayou.value.format=auto fills them'
 
 export const DOUBTFUL = 'was not checked for another key or renamed columns, because the schema registry does not answer'
 
@@ -64,8 +64,9 @@ export function tableFlawsOf(facts: Facts, parts: readonly RowFacts[]): string[]
   const nulled = columnsOf('nulled:').filter(name => facts.withPlaceholders?.includes(name) !== true)
   return [
     left.length > 0 &&
-      `rows have Debezium's placeholder in ${namesOf(left)}, because the topic lacks the change that had the value; take a new snapshot`,
-    bytes.length > 0 && `rows have Debezium's placeholder in ${namesOf(bytes)}, which has no column; bayou.value.format=auto gives it one`,
+      `some rows have Debezium's placeholder in ${namesOf(left)}, because the topic does not contain the change event that had the value; take a new snapshot`,
+    bytes.length > 0 &&
+      `some rows have Debezium's placeholder in ${namesOf(bytes)}, which has no column; bayou.value.format=auto gives it one`,
     scales.length > 0 && `decimals in ${namesOf(scales)} lack their scale; bayou.value.format=auto reads each message with its own`,
     ofRows.includes('patch') && LACKS_DOCUMENTS,
     kept.length > 0 && largeListsText(kept, 'the table has kept'),
@@ -74,16 +75,16 @@ export function tableFlawsOf(facts: Facts, parts: readonly RowFacts[]): string[]
     facts.shape === 'documents' && hasRowsAsText(facts) && ROWS_AS_TEXT,
     facts.lacksKeys === true && LACKS_KEYS,
     facts.lostBeforeMs !== undefined &&
-      `records have left the topic before they were merged; ${facts.isDatabase ? 'take a new snapshot' : 'send all keys to a new topic'}`,
+      `some records were deleted from the topic before they were merged into the current-state table; ${facts.isDatabase ? 'take a new snapshot' : 'send all keys to a new topic'}`,
     facts.isEdited === true &&
-      "another program has deleted or changed rows of the topic's table, and this one has them as they were; " +
+      "another program has deleted or changed rows of the topic's table, and the current-state table still has the old rows; " +
         'delete the folder of the current-state table, which is then built from what the topic still has',
     former.length > 0 && formerText(former),
     oldestMs < keyMs && oldKeysText(keyMs),
     renames.length > 0 && renamesText(renames),
     oldestMs < (facts.reinsert?.insert[TIMESTAMP] ?? -Infinity) && reinsertText(facts.reinsert!.insert[TIMESTAMP]!),
     facts.isMisread === true &&
-      "the table was begun before the topic had a database's changes; delete its folder to build it from the topic",
+      'the current-state table was created before the topic contained database change events; delete its folder to build it from the topic',
     isRouted(facts) && (facts.mixesTables === true || oldest.has(0)) && MIXED_TABLES,
     ...sourceFlawsOf(facts, oldest),
   ].filter(text => text !== false)
@@ -102,7 +103,7 @@ export function criteriaOf({ snapshot, key, reinsert, renames, drops, additions,
 export const flawsProperty = currentFlawsProperty
 
 export const CHANGED_FILES =
-  'another program has changed its files, so it gets no more changes; RESTORE it, or delete its folder to build it from the topic'
+  'another program has changed the files of the current-state table, so it gets no more changes; RESTORE it, or delete its folder to build it from the topic'
 
 export const MOVED_KEYS =
   'a key has records in several partitions, as after partitions were added, and each partition has its own row; ' +
@@ -138,15 +139,15 @@ export function droppedWarningsOf(topic: string, columns: readonly string[], sch
 
 function formerText(columns: readonly string[]): string {
   return (
-    `rows have the columns of a former type or an earlier format (${namesOf(columns)}), and NULL in those of the present one; ` +
-    'send these keys again, or take a new snapshot'
+    `some rows have the columns of a former type or an earlier format (${namesOf(columns)}), and NULL in those of the present one; ` +
+    'resend these keys, or take a new snapshot'
   )
 }
 
 function untypedText(beforeMs: number): string {
   return (
-    `rows from before ${new Date(beforeMs).toISOString()} have no columns, because their records had left the topic when it was typed; ` +
-    'send these keys again, or take a new snapshot'
+    `rows from before ${new Date(beforeMs).toISOString()} have no columns, because their records were deleted from the topic before the backfill; ` +
+    'resend these keys, or take a new snapshot'
   )
 }
 
@@ -160,29 +161,29 @@ function renamesText(renames: readonly Rename[]): string {
 
 function largeListsText(columns: readonly string[], outcome: string): string {
   return (
-    `an UPDATE came with NULL in ${namesOf(columns)}, which is also what Debezium sends for a large list that was left alone, and ${outcome} ` +
-    'the earlier value; give the table REPLICA IDENTITY FULL, and send these rows again by an incremental snapshot (docs/CDC.md)'
+    `an UPDATE came with NULL in ${namesOf(columns)}, which is also what Debezium sends for a large list that did not change, and ${outcome} ` +
+    'the earlier value; set REPLICA IDENTITY FULL on the source table, and resend these rows with an incremental snapshot (docs/CDC.md)'
   )
 }
 
 function nulledText(columns: readonly string[]): string {
   return (
-    `rows may have lost a large value in ${namesOf(columns)}, because Debezium sends NULL for some types if an UPDATE leaves them alone; ` +
-    'give the table REPLICA IDENTITY FULL and flattened events add.fields=op, and send these rows again by an incremental snapshot (docs/CDC.md)'
+    `rows may have lost a large value in ${namesOf(columns)}, because Debezium sends NULL for some types if an UPDATE does not change them; ` +
+    'set REPLICA IDENTITY FULL on the source table, set add.fields=op for flattened events, and resend these rows with an incremental snapshot (docs/CDC.md)'
   )
 }
 
 function reinsertText(insertMs: number): string {
   return (
     `a key that had a row was inserted at ${new Date(insertMs).toISOString()}, so a TRUNCATE or DELETE was skipped or the key is not unique, ` +
-    'and older rows may be gone; give the connector skipped.operations=none, send a truncate, and take a new snapshot (docs/CDC.md)'
+    'and older rows may no longer exist in the database; set skipped.operations=none in the connector, send a truncate event, and take a new snapshot (docs/CDC.md)'
   )
 }
 
 function oldKeysText(changeMs: number): string {
   return (
-    `the key has other columns or types since ${new Date(changeMs).toISOString()}, so older rows are neither updated nor deleted; ` +
-    'send a truncate, and take a new snapshot (docs/CDC.md)'
+    `the columns or types of the key changed at ${new Date(changeMs).toISOString()}, so older rows are neither updated nor deleted; ` +
+    'send a truncate event, and take a new snapshot (docs/CDC.md)'
   )
 }
 

@@ -13,9 +13,9 @@ import type { SourceSchema } from './source-schema.ts'
 /** By the id of a table, or 0 for rows that name none: the least timestamp of its current rows. */
 export type Oldest = ReadonlyMap<number, number>
 
-const NEW_SNAPSHOT = 'send a truncate, and take a new snapshot (docs/CDC.md)'
+const NEW_SNAPSHOT = 'send a truncate event, and take a new snapshot (docs/CDC.md)'
 export const SEND_AGAIN =
-  'send these rows again by an incremental snapshot, for which the connector needs signal.data.collection (docs/CDC.md)'
+  'resend these rows with an incremental snapshot, for which the connector needs signal.data.collection (docs/CDC.md)'
 
 /** Returns the flaws as texts. Each has its remedy after the last semicolon. */
 export function sourceFlawsOf(facts: SourceFacts & SourceSchema, oldest: Oldest): string[] {
@@ -45,7 +45,7 @@ export function sourceFlawsOf(facts: SourceFacts & SourceSchema, oldest: Oldest)
         `them, as by USING or rounding, or has dropped the column and added it again; ${SEND_AGAIN}`,
     bereft.length > 0 &&
       `a tombstone without a delete has removed its key from ${namesOf(bereft.map(nameOf))}, of which the database may have deleted only one row; ` +
-        'give ExtractNewRecordState delete.tombstone.handling.mode=rewrite, or each table a topic, and take a new snapshot (docs/CDC.md)',
+        'set delete.tombstone.handling.mode=rewrite in ExtractNewRecordState, or use one topic per table, and take a new snapshot (docs/CDC.md)',
     twins !== undefined && twinsText(...twins),
     copy !== undefined && copyText(...copy),
     facts.hasMoreTables === true &&

@@ -28,6 +28,12 @@ export function flawsPropertiesOf({ configuration }: Metadata): FlawsProperties 
   return Object.fromEntries(present.map(property => [property, configuration[property]]))
 }
 
+/** Divides the text of a flaw for display. */
+export function partsOfFlaw(text: string): { readonly problem: string; readonly remedy: string } {
+  const end = text.lastIndexOf(';')
+  return { problem: text.slice(0, end), remedy: text.slice(end + 2) }
+}
+
 /** Lists the first ten names, in quotes. */
 export function namesOf(columns: readonly string[]): string {
   const shown = columns.slice(0, 10).map(name => JSON.stringify(name))

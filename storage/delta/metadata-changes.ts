@@ -6,11 +6,12 @@ import { expectedGaps, isGap } from '../values/auto/marks.ts'
 import { decodePath } from './actions.ts'
 import type { Metadata } from './actions.ts'
 import { appendedSuffix } from './app-ids.ts'
-import { isInOtherColumn, statedLacks, withColumnFlaws } from './column-flaws.ts'
+import { isInOtherColumn, withColumnFlaws } from './column-flaws.ts'
 import { withCompleteness } from './completeness.ts'
 import type { Actions } from './completeness.ts'
 import { currentProperty } from './schema.ts'
 import type { SnapshotView } from './snapshot.ts'
+import { keyOfFlaw, statedLacks } from './stated-flaws.ts'
 import { inheritedLacksOf } from './table-state.ts'
 import { isSameTyping, lacksValues, marksIn, marksOfAdd, typingOf, wasTyped, withTyping } from './typing.ts'
 import type { MarkedFile, Typing } from './typing.ts'
@@ -39,7 +40,8 @@ export function metadataAfter(wanted: Metadata, table: SnapshotView, actions: Ac
   const after = withColumnFlaws(withGaps(typed, files), { metadata: before, files, inheritedLacks: inheritedLacksOf(table) })
   if (changesColumns) return after
   const lacks = statedLacks(after)
-  const withdraws = mayWithdraw && stated.some(flaw => !lacks.includes(flaw))
+  const remaining = new Set(lacks.map(keyOfFlaw))
+  const withdraws = mayWithdraw && stated.some(flaw => !remaining.has(keyOfFlaw(flaw)))
   return lacks.every(isInOtherColumn) && (withdraws || isBackfillNews(after)) ? after : before
 }
 

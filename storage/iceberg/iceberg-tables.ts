@@ -7,6 +7,7 @@ import { areAllCurrent } from '../current/current-rows.ts'
 import type { CurrentFiles, CurrentRows } from '../current/current-rows.ts'
 import { columnFlawsIn } from '../delta/column-flaws.ts'
 import { columnFlawsProperty, currentFlawsProperty, flawsPropertiesOf } from '../delta/flaws.ts'
+import { textsOf } from '../delta/stated-flaws.ts'
 import { durationProperty, guidOf } from '../delta/schema.ts'
 import { erasuresOf } from '../delta/app-ids.ts'
 import type { TableState } from '../delta/table-state.ts'
@@ -177,7 +178,7 @@ export class IcebergTables {
     const { env } = this.#parts
     const current = (await this.#parts.current?.of(state)) ?? null
     const found = this.#parts.current?.flaws.get(state.location)
-    const ofColumns = columnFlawsIn(state).join('\n')
+    const ofColumns = textsOf(columnFlawsIn(state)).join('\n')
     const flaws = {
       ...flawsPropertiesOf(state.metadata),
       ...(ofColumns !== '' && { [columnFlawsProperty]: ofColumns }),

@@ -1,8 +1,9 @@
 /** The definitions of derived topics (ADR 79). How far each has read its sources is stored not here, but in the offsets of its group. */
+import { oldFailedRecord } from '../old-formats/sentences.ts'
 import type { TopicId } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'
 
-/** The level from which brokers run derived topics, and keep producers out of them. */
+/** The level from which topics may be derived. */
 export const derivedLevel = 6
 
 export const derivationStates = ['running', 'paused', 'stopped'] as const
@@ -32,6 +33,15 @@ export interface Derivation {
   readonly state: (typeof derivationStates)[number]
   /** If `stopped`: why. Never contains the content of a record. */
   readonly reason?: string
+  /** The source record that `reason` names. Release 0.10.0 drops this field, so read it with `failedRecordOf`. */
+  readonly failedRecord?: FailedRecord | undefined
+}
+
+export interface FailedRecord {
+  /** The name of the source topic. */
+  readonly source: string
+  readonly partition: number
+  readonly offset: number
 }
 
 export interface DerivedFields {
@@ -58,6 +68,12 @@ export function withDerivation<T extends DerivedFields>(topic: T, derivation: De
   return { ...ordinary, derivation, derivedFrom: [...new Set([...(topic.derivedFrom ?? []), ...derivation.sources.map(({ id }) => id)])] }
 }
 
+/** Returns the record that has stopped a derived topic, if it belongs to one of the `sources`, which are names of topics. */
+export function failedRecordOf({ state, reason = '', failedRecord }: Derivation, sources: readonly string[]): FailedRecord | null {
+  const record = state === 'stopped' ? (failedRecord ?? oldFailedRecord(reason, sources)) : null
+  return record !== null && sources.includes(record.source) ? record : null
+}
+
 /** Throws StoreError 'invalid'. */
 export function derivedFieldsIn(fields: JsonFields): DerivedFields {
   return {
@@ -77,5 +93,10 @@ function decodeDerivation(fields: JsonFields): Derivation {
     onError: fields.oneOf('onError', errorPolicies),
     state: fields.oneOf('state', derivationStates),
     ...(fields.has('reason') && { reason: fields.string('reason') }),
+    ...(fields.has('failedRecord') && { failedRecord: decodeFailedRecord(fields.object('failedRecord')) }),
   }
+}
+
+function decodeFailedRecord(fields: JsonFields): FailedRecord {
+  return { source: fields.string('source'), partition: fields.count('partition'), offset: fields.count('offset') }
 }

@@ -24,7 +24,7 @@ export interface Supervised {
   /** Runs until the signal aborts. It calls `Supervisor.progressed` whenever it makes progress. */
   run(signal: AbortSignal): Promise<void>
   /** Records the stop where the next leader will find it. If this rejects, the work runs again. */
-  stop(reason: string): Promise<void>
+  stop(reason: string, error: StopError): Promise<void>
 }
 
 const withoutJitter = { random: (): number => 1 }
@@ -103,7 +103,7 @@ export class Supervisor {
   async run(work: Supervised, signal: AbortSignal): Promise<void> {
     const runOrStop = (): Promise<void> =>
       work.run(signal).catch((error: unknown) => {
-        if (error instanceof StopError && !signal.aborted) return work.stop(error.message)
+        if (error instanceof StopError && !signal.aborted) return work.stop(error.message, error)
         throw error
       })
     while (!signal.aborted) {

@@ -145,7 +145,7 @@ test('a swap wins against flushes that are faster than it, and these rows get th
     const swapped = commits.map(commit => commit!.metadata && typingOf(commit!.metadata)).find(typing => typing?.epoch === 1)
     assert.equal(swapped!.isComplete, false)
     const closing = commits.filter(commit => commit!.metadata && typingOf(commit!.metadata)?.swap?.closingUntilMs)
-    assert.match(closing[0]!.metadata!.configuration['bayou.column.flaws']!, /^"n" may lack values until the table is typed again/)
+    assert.match(closing[0]!.metadata!.configuration['bayou.column.flaws']!, /^"n" may be missing values until the backfill has finished/)
   }))
 
 test('the next leader goes on with the files that are staged', () =>

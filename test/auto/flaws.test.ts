@@ -19,7 +19,7 @@ test('the flush that reaches the limit says so, leaves the property alone, and a
     assert.equal(flawsOf(scene), '')
     const { version } = scene.snapshot
     await scene.flush('{"a":1,"ada@example.com":2}')
-    assert.match(shownBy(scene), /^fields have no column, because the table has reached bayou\.value\.columns\.max[^\n]*$/)
+    assert.match(shownBy(scene), /^some fields have no column, because the table has reached bayou\.value\.columns\.max[^\n]*$/)
     assert.doesNotMatch(JSON.stringify(await readCommit(scene.store, location, version + 1)), /example/)
     await scene.flush('{"a":1,"c":2}')
     await scene.env.clock.sleep(600_000)
@@ -33,7 +33,7 @@ test('a history that is not typed is a flaw until it is', () =>
   Scene.run({}, async scene => {
     await scene.flush('{"a":1}')
     await scene.configure({ values: auto, backfillBytesMax: 1 })
-    assert.match(flawsOf(scene), /^older rows are not typed yet.*bayou\.table\.retype\.bytes\.max/)
+    assert.match(flawsOf(scene), /^older rows have not been backfilled yet.*bayou\.table\.retype\.bytes\.max/)
     await scene.configure({ values: auto })
     assert.equal(flawsOf(scene), '')
   }))
@@ -79,7 +79,7 @@ for (const values of [auto, { format: 'json' }] as const)
 test('the next change of columns brings the properties up to date', () =>
   Scene.run({ values: auto }, async scene => {
     for (const message of ['{"a":1}', '{"a":1,"":2}', '{"b":1}']) await scene.flush(message)
-    assert.match(flawsOf(scene), /^fields have no column, because their name/)
+    assert.match(flawsOf(scene), /^some fields have no column, because their name/)
     assert.equal(typingOf(scene.snapshot.metadata)!.isComplete, false)
   }))
 
@@ -114,7 +114,7 @@ for (const [types, jsonHints] of [
         await scene.flush(`{"n":${first}}`)
         await scene.flush(`{"n":${misfit}}`)
         assert.equal((await scene.column('n'))![1], null)
-        assert.match(shownBy(scene), /^"n" lacks or has rounded numbers/)
+        assert.match(shownBy(scene), /^some numbers in "n" do not fit/)
       }))
   }
 }
@@ -126,7 +126,7 @@ test('with json, the flaw names a BIGINT column that lacks fractions because its
       await scene.flush('{"n":1}')
       await scene.flush('{"n":1.5}')
       assert.deepEqual(await scene.column('n'), [1n, null])
-      assert.match(shownBy(scene), /^"n" lacks or has rounded numbers/)
+      assert.match(shownBy(scene), /^some numbers in "n" do not fit/)
       await scene.configure({ values: auto })
       assert.deepEqual([await scene.column('n'), flawsOf(scene)], [[1, 1.5], ''])
     },
@@ -137,7 +137,10 @@ test('a field without a name is a flaw, and so are keys whose column a field of 
   Scene.run({ values: { ...auto, keyFormat: 'auto' } }, async scene => {
     await scene.flush('{"keyFields":1,"":2}')
     await scene.flushRecords({ key: Buffer.from('{"id":1}'), value: Buffer.from('{"keyFields":3}') })
-    assert.match(shownBy(scene), /^fields have no column, because their name.*\nkeys have no columns, because a field of the values[^\n]*$/)
+    assert.match(
+      shownBy(scene),
+      /^message keys have no columns, because a field of the message values.*\nsome fields have no column, because their name[^\n]*$/,
+    )
   }))
 
 test('with the format json, a flaw names its column and outlasts merges, and auto still backfills the file', () =>
@@ -149,7 +152,7 @@ test('with the format json, a flaw names its column and outlasts merges, and aut
       for (let i = 0; i < 12; i++) await scene.flush('{"a b":2}')
       await scene.env.clock.sleep(3_600_000)
       assert.ok(scene.snapshot.fileCount < 5)
-      assert.match(shownBy(scene), /^"a b" lacks values of another type/)
+      assert.match(shownBy(scene), /^some values of "a b" have a different type/)
       await scene.configure({ values: auto })
       assert.equal(scene.types['at'], 'date')
     },

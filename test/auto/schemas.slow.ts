@@ -86,7 +86,7 @@ const [paid, refunded] = [typeOf('Paid', field('amount', 'long')), typeOf('Refun
 
 const movedIn = ({ snapshot }: Scene) =>
   columnFlawsIn({ metadata: snapshot.metadata, files: [...snapshot.allFiles()] }).map(
-    flaw => /^\W*([\w.]+)\W* lacks values of another type/.exec(flaw)?.[1],
+    ({ code }) => /^lacks:(?:moved|type):(.+)/.exec(code)?.[1],
   )
 
 test('old rows keep their column when a union of one type gains another', () =>

@@ -37,7 +37,7 @@ test('a value of another kind has a column of its own, and no file is rewritten'
     assert.deepEqual(await scene.column('date_string'), [null, 'soon', null])
     assert.deepEqual(await scene.column('n_string'), [null, null, '1e999'])
     assert.deepEqual([typing(scene).epoch, typing(scene).isComplete], [0, true])
-    assert.match(flawsIn(scene.snapshot.metadata, columnFlawsProperty).join(), /"date" lacks values of another type, which are in a column/)
+    assert.match(flawsIn(scene.snapshot.metadata, columnFlawsProperty).join(), /"date" have a different type, .* which are in a column/)
     const { adds } = (await readCommit(scene.store, location, scene.snapshot.version - 1))!
     assert.equal(JSON.parse(adds[0]!.stats!).nullCount.value, 1, 'a template prints the strays')
   }))

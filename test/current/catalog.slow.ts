@@ -194,7 +194,7 @@ for (const [format, configs] of Object.entries({ bytes: {}, json, auto: { 'bayou
     await client.produce(name, 0, [withBody('__debezium_unavailable_value')])
     assert.match(await refusal(), /placeholder in "body".*bayou\.current\.table=true/)
     await client.produce(name, 0, [withBody('other'), record(null, change('c', 2, 2))])
-    assert.match(await refusal(), /served: changes without a key .*message\.key\.columns/)
+    assert.match(await refusal(), /served: change events without a key .*message\.key\.columns/)
     await client.produce(name, 0, [record('2', change('r', 2, 3))])
     assert.deepEqual(await placesOf(await load(name)), ['0@2', '0@4'])
   })

@@ -196,16 +196,16 @@ test('keys in Avro need no format: a wider one is the same, and another one is w
     await client.produce(name, 0, [await update(2, { id: 'long' })])
     assert.deepEqual(await sql(`SELECT n FROM current.${name}`), { rows: [[2]], warnings: [] })
     await client.produce(name, 0, [await update(3, { number: 'long' })])
-    assert.match(await warningsOf(name), /the key has other columns or types/)
+    assert.match(await warningsOf(name), /the columns or types of the key changed/)
   }
-  await expectWarning('avro_keys', /the key has other columns or types/)
+  await expectWarning('avro_keys', /the columns or types of the key changed/)
 })
 
 test('another key in Avro is warned of also if the schema of the values was renamed', async () => {
   await cluster.createTopic('avro_renamed', leader!, 1, unkept)
   const update = (lsn: number, key: Record<string, string>) => avroChange('t', 'u', lsn, { id: 1, n: lsn }, key, ['com.acme', 'Customer'])
   await client.produce('avro_renamed', 0, [await update(1, { id: 'int' }), await update(2, { id: 'int', n: 'int' })])
-  assert.match(await warningsOf('avro_renamed'), /the key has other columns or types/)
+  assert.match(await warningsOf('avro_renamed'), /the columns or types of the key changed/)
 })
 
 test('a key that has moved to another partition has one row in the table, and a warning without one', async () => {
@@ -233,5 +233,5 @@ test('records that another shard has deleted before their upsert are warned of',
   await patiently('the deletion', async () => (await sql('FROM split')).rows.length === 1)
   await alterTopic(client.raw, { name: 'split' }, 'bayou.current.table', 'true')
   await upserted('split')
-  await expectWarning('split', /records have left the topic before they were merged/)
+  await expectWarning('split', /records were deleted from the topic before they were merged/)
 })

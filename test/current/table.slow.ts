@@ -181,7 +181,7 @@ test('a table that is begun after the start of its topic is gone warns until a w
   await patiently('the deletion', async () => (await sql('FROM late')).rows.length === 1)
   await alterTopic(client.raw, { name: 'late' }, 'bayou.current.table', 'true')
   await upserted('late')
-  await expectWarning('late', /records have left the topic before they were merged/)
+  await expectWarning('late', /records were deleted from the topic before they were merged/)
   await client.produce('late', 0, [read(100, 1), read(100, 2)])
   await expectRows('late', 'id', [[1], [2]])
 })
@@ -196,9 +196,9 @@ test('rows under an earlier key are warned of, with and without the table, until
     await client.produce(name, 0, [update(1, { id: 1 }), update(2, { id: -20 })])
     assert.deepEqual((await sql(`FROM current.${name}`)).warnings, [])
     await client.produce(name, 0, [update(3, key)])
-    assert.match((await sql(`FROM current.${name}`)).warnings.join(), /the key has other columns or types/)
+    assert.match((await sql(`FROM current.${name}`)).warnings.join(), /the columns or types of the key changed/)
   }
-  await expectWarning('renamed', /the key has other columns or types/)
+  await expectWarning('renamed', /the columns or types of the key changed/)
   await client.produce('renamed', 0, [record(null, { op: 't', source: { connector: 'postgresql' } }), update(4, keys.renamed)])
   await expectRows('renamed', 'n', [[4]])
 })
@@ -235,7 +235,7 @@ test('what compaction drops while the table is off is made up for, or warned of'
     await upserted(name)
   }
   await expectRows('tombstones', 'n', [[2]])
-  await expectWarning('updates', /records have left the topic before they were merged/)
+  await expectWarning('updates', /records were deleted from the topic before they were merged/)
 })
 
 test("a DELETE of another program in the topic's table is warned of until the table is built again", async () => {

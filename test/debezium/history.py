@@ -139,7 +139,7 @@ class History:
         self.last_id = max(self.last_id, 2**32)
         if self.database.restates_columns and self.rng.random() < 0.25:
             # Without NOT NULL, Debezium makes the key optional, and Avro gives it other bytes.
-            self.excuses.add("the key has other columns or types")
+            self.excuses.add("the columns or types of the key changed")
             return self.database.retype("id", "bigint")
         return self.database.retype("id", "bigint" + " NOT NULL" * self.database.restates_columns)
 

@@ -63,14 +63,13 @@ def run(folder, options):
     warned = {
         "docs": '"content" took the place of "body".*signal.data.collection',
         "stock": "TRUNCATE.*skipped.operations=none",
-        "moved": "the key has other columns",
+        "moved": "the columns or types of the key changed",
         "events": "without a key.*message.key.columns",
     }
-    diagnosed = {**warned, "moved": "the columns or types of the key changed"}
     for table, pattern in warned.items():
         for topic in (f"{name}.public.{table}" for name in connectors):
             assert re.search(pattern, warnings := warnings_of(topic)), f"{topic} has the warnings {warnings!r}"
-            until(f"the finding of {topic}", lambda: re.search(diagnosed[table], findings_of(topic)), pause=1)
+            until(f"the finding of {topic}", lambda: re.search(pattern, findings_of(topic)), pause=1)
             passed.append(topic)
     # The cure of docs/CDC.md.
     execute("".join(f"""INSERT INTO {name}_signals VALUES ('1', 'execute-snapshot', '{{"data-collections": ["public.docs"]}}');""" for name in connectors))

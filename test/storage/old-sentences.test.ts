@@ -2,12 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { mirrorSet } from '../../src/link/mirror-changes.ts'
-import { lacksFiles, lossWarningFor } from '../../storage/backup/lost-files.ts'
-import { columnFlawsIn } from '../../storage/delta/column-flaws.ts'
+import { lacksFiles } from '../../storage/backup/lost-files.ts'
+import { failedRecordOf } from '../../storage/journal/derivations.ts'
 import { jsonFields } from '../../storage/journal/json-fields.ts'
 import { causeOf, decodeMirror } from '../../storage/journal/links.ts'
-import { decodeFlaw } from '../../storage/old-formats/sentences.ts'
-import { lackMark } from '../../storage/values/lack-marks.ts'
 
 const stored = (fields: object) => decodeMirror(jsonFields({ link: 'l', skipBelow: [], ...fields }, 'a mirror'))
 
@@ -56,20 +54,13 @@ test('only a backup of 0.5.0 or earlier is judged by its warnings', () => {
   assert.equal(lacksFiles({ warnings: ['a.json is missing in the store, and so in this backup'] }), false)
   assert.equal(lacksFiles({ warnings: [lost], lossWarning: null }), false)
   assert.equal(lacksFiles({ warnings: ['reworded'], lossWarning: 'reworded' }), true)
-  assert.equal(lacksFiles({ warnings: [lossWarningFor(['a', 'b'])] }), true, '0.5.0 must recognise the warning of this release')
 })
 
-test('the flaws of 0.4.0 and of this release have the same codes', () => {
-  const fromValue = 'read them from the column value'
-  const metadata = { configuration: {}, partitionColumns: [], schemaString: '{"type":"struct","fields":[]}' }
-  for (const [code, problem, remedy] of [
-    ['moved', '"a;b" lacks values of another type, which are in a column with that type in its name', 'read both columns'],
-    ['repeated', 'objects have a field twice, and its column has the first value', fromValue],
-    ['message', 'messages have NULL in all columns, because they are malformed, of another format, or of an unknown schema', fromValue],
-    [null, 'fields have no column, because their name is empty or too long', fromValue],
-  ]) {
-    assert.deepEqual(decodeFlaw(`${problem}; ${remedy}`), { code, problem, remedy })
-    const [written] = columnFlawsIn({ metadata, files: [{ key: 'a.parquet', marks: lackMark({ reason: code ?? 'name' }) }] })
-    assert.equal(decodeFlaw(written).code, code)
-  }
+test('a derived topic without a failed record gets it from its reason', () => {
+  const failedRecord = { source: 'a.b', partition: 2, offset: 7 }
+  const reason = 'the record at offset 7 of partition 2 of a.b failed: the query raised an error'
+  assert.deepEqual(failedRecordOf({ state: 'stopped', reason }, ['a.b']), failedRecord)
+  assert.deepEqual(failedRecordOf({ state: 'stopped', reason: 'reworded', failedRecord }, ['a.b']), failedRecord)
+  assert.equal(failedRecordOf({ state: 'stopped', reason, failedRecord }, ['other']), null, 'the caller may not see the source')
+  assert.equal(failedRecordOf({ state: 'stopped', reason: 'its owner is refused' }, ['a.b']), null)
 })

@@ -39,7 +39,12 @@ export interface FieldParts {
   readonly services: FieldServices
   /** New warnings are appended to this list. */
   readonly warnings: string[]
+  /** Gets the codes of these warnings. */
+  readonly warningCodes: Set<WarningCode>
 }
+
+/** The kinds of warnings on which a caller decides. `first-value`: the statement saw the first value of a repeated field. */
+export type WarningCode = 'first-value'
 
 const UNKNOWN_NAME =
   /^Binder Error: .*(Referenced (column|table) .* not found|does not have a column|does not exist on|before it is defined|Could not find key)/
@@ -56,6 +61,7 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
     const mended = isKept ? { view, warnings: [] } : await withLastValues(job, view, services)
     views.push(mended.view)
     warnings.push(...mended.warnings)
+    if (mended.warnings.length > 0) parts.warningCodes.add('first-value')
   }
   const added = new Map<TopicView, AddedFields>()
   const ofBytes = views.filter(storesBytes)
@@ -140,7 +146,11 @@ async function checked(parts: FieldParts, view: TopicView, added: AddedFields | 
   if (view.filter === 'false' || view.table.files.length === 0) return []
   await check('The order of texts', () => textOrderWarnings(job, view, added?.columns ?? []))
   if (inspection.parsesValue && view.hasRecords && view.uses.some(({ decoded }) => decoded.map(folded).includes('value')))
-    await check('The repeated fields', () => parsedValueWarnings(job, view, sql, inspection.jsonNames))
+    await check('The repeated fields', async () => {
+      const found = await parsedValueWarnings(job, view, sql, inspection.jsonNames)
+      if (found.length > 0) parts.warningCodes.add('first-value')
+      return found
+    })
   if (view.hasRecords && inspection.castToText.length > 0)
     await check('The bytes', async () => escapeWarnings(job, view, await job.bytesAmong(inspection.castToText, renamed)))
   if (view.roots.length === 0) return warnings

@@ -25,7 +25,6 @@ const NAMES_MAX = 1000
 const FEW_NAMES = 4
 const REPEATS = identifier('(repeats)')
 
-/** Both warnings have these words. */
 export const firstValueWords = 'the first value of a repeated field'
 
 export function hasFirstValues({ table, filter }: TopicView): boolean {

@@ -108,10 +108,10 @@ test('with json, a flaw stays when Bayou rewrites the file that another program 
     await topic.foreign({ adds: [add], removes: [removalOf(file, true, 1)] }, 'UPDATE')
     await topic.deleteRecords(0, 2)
     await world.until(() => topic.rows() === 1)
-    assert.match(flawsOf(topic), /^"n" lacks or has rounded numbers/)
+    assert.match(flawsOf(topic), /^some numbers in "n" do not fit/)
     await noteEdits(topic.led.table, world)
     topic.snapshot.foreign.inheritedLacks.clear()
-    assert.match(flawsOf(topic), /^"n" lacks/, 'after a checkpoint has hidden the rewrite')
+    assert.match(flawsOf(topic), /^some numbers in "n"/, 'after a checkpoint has hidden the rewrite')
     await topic.flush(`d=${plain}`)
     await topic.deleteRecords(0, 3)
     await world.until(() => flawsOf(topic) === '')
@@ -133,7 +133,7 @@ test('the flaw of a backfill names a file whose struct has a field that Bayou ca
     await topic.foreign({ adds: [add], removes: [removalOf(file, true, 1)] }, 'UPDATE')
     await topic.configure(auto)
     await world.until(() => /stopped/.test(flawsOf(topic)))
-    assert.match(flawsOf(topic), /the work has stopped: the file updated\.parquet .* column user whose type Bayou cannot write/)
+    assert.match(flawsOf(topic), /the backfill has stopped: the file updated\.parquet .* column user whose type Bayou cannot write/)
   }))
 
 test('an append of another program brings no metaData action, which would fail the next one', () =>

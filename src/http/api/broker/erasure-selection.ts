@@ -38,6 +38,8 @@ export interface Selection extends Selected {
 }
 
 interface Found {
+  /** Whether the condition has seen the first value of a repeated field. */
+  readonly sawFirstValues?: boolean
   readonly runs: readonly Run[]
   readonly warnings: readonly string[]
 }
@@ -70,7 +72,7 @@ export async function selectRecords(
   const obstacle = isAppendOnly(state.metadata) ? 'it is append-only (delta.appendOnly)' : suspension(state.protocol, state.metadata)
   if (obstacle !== null) throw new ErasureRefusedError(`the table of ${topic.name} cannot be changed: ${obstacle}`)
   const current = await currentTableOf(topic, context)
-  const { runs, warnings } =
+  const { runs, warnings, sawFirstValues } =
     where === undefined ? await withKeys(state, current, keys!, context) : await withCondition(topic, state, current, where, context)
   // Other Delta readers see the first value of a repeated field in the files of releases before 0.8.0, so that value counts too.
   const hasFirstValues = where !== undefined && hasRepeatedFields(state) && !hasOnlyBytes(fieldsOf(state.metadata))
@@ -85,7 +87,7 @@ export async function selectRecords(
   const gaps = [
     ...sparedGaps(spared),
     warnings.length > 0 && 'Records that the condition could not see, as the warnings of its query say.',
-    warnings.some(warning => warning.includes(firstValueWords)) && `Records in which the condition saw ${firstValueWords}, not the last.`,
+    sawFirstValues === true && `Records in which the condition saw ${firstValueWords}, not the last.`,
     where !== undefined &&
       current?.stored.facts.isDatabase === true &&
       'Large values that a later change has left out, and that its row in the current-state table has taken over, unless the condition matches that row too.',
@@ -155,7 +157,11 @@ async function withCondition(
   const retired = current.stored.columns.map(column => column.name).filter(column => words.has(folded(column)))
   if (hasOnlyBytes(fields) && retired.some(column => !fields.some(field => field.name === column)))
     found.push({ runs: [], warnings: ['The condition cannot be evaluated on columns that now exist only in the current-state table.'] })
-  return { runs: found.flatMap(({ runs }) => runs), warnings: found.flatMap(({ warnings }) => warnings) }
+  return {
+    runs: found.flatMap(({ runs }) => runs),
+    warnings: found.flatMap(({ warnings }) => warnings),
+    sawFirstValues: found.some(one => one.sawFirstValues === true),
+  }
 }
 
 /**
@@ -169,16 +175,16 @@ async function inOutlivedRows(topic: TopicRecord, lacked: readonly string[], whe
     return (JSON.parse(answer.rows.join()) as [number])[0]
   }
   const outlived = `(FROM ${STORED}.${name} ANTI JOIN (SELECT "partition", "offset" FROM topics.${name}) USING ("partition", "offset")) AS ${name}`
-  const { runs, warnings } = await matching(outlived, where, context)
+  const found = await matching(outlived, where, context)
   const rows = await count(outlived)
-  if (rows === 0) return { runs, warnings }
+  if (rows === 0) return found
   const lack = `The current-state table has ${rowsText(rows)} whose records are no longer in ${topic.name}. The condition cannot read ${listText(lacked)} in those rows`
   const blank = `(SELECT t.* FROM range(1) LEFT JOIN (FROM ${STORED}.${name} LIMIT 0) AS t ON true) AS ${name}`
-  if (runs.length > 0 && (await count(`${blank} WHERE (\n${where}\n)`)) > 0)
+  if (found.runs.length > 0 && (await count(`${blank} WHERE (\n${where}\n)`)) > 0)
     throw new ErasureRefusedError(
       `${lack}, and it is true for NULL, so it could erase rows that do not match; use only columns that those rows have`,
     )
-  return { runs, warnings: [...warnings, `${lack}.`] }
+  return { ...found, warnings: [...found.warnings, `${lack}.`] }
 }
 
 async function matching(table: string, where: string, context: BrokerContext, keepsFirstValues = false): Promise<Found> {
@@ -204,5 +210,5 @@ async function matching(table: string, where: string, context: BrokerContext, ke
     if (typeof partition !== 'number' || typeof first !== 'number' || typeof last !== 'number') throw unplacedError()
     return { partition, first, last }
   })
-  return { runs: selected, warnings: answer.warnings }
+  return { runs: selected, warnings: answer.warnings, sawFirstValues: answer.warningCodes.has('first-value') }
 }

@@ -52,7 +52,7 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
   async 'POST /sql'({ sql, since, limit }, context) {
     const startMs = context.clock.monotonic()
     const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since) }
-    const [long, answer] = await Promise.all([longTransactions(context), answerQuery(query, context)])
+    const [long, { warningCodes: _, ...answer }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
     answer.warnings.push(...answer.tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
     // The rows are already encoded as JSON. The response contains them as an ordinary list of rows.
     const rows = new EncodedList(answer.rows) as unknown as unknown[][]

@@ -4,7 +4,7 @@ import { KafkaError } from '../../../../protocol/errors.ts'
 import type { TablePlace } from '../../../../storage/attached/source-table.ts'
 import { DeltaError } from '../../../../storage/delta/errors.ts'
 import { columnFlawsIn } from '../../../../storage/delta/column-flaws.ts'
-import { shownFlaw } from '../../../../storage/delta/flaw-texts.ts'
+import { textsOf } from '../../../../storage/delta/stated-flaws.ts'
 import { readCommit } from '../../../../storage/delta/load.ts'
 import { parseSchema } from '../../../../storage/delta/schema.ts'
 import { parseStats } from '../../../../storage/delta/stats.ts'
@@ -63,7 +63,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
       version: state?.version ?? null,
       columns: columnsOf(parseSchema(state?.metadata.schemaString ?? '') ?? []),
       fieldsWithoutColumn: [...fieldsWithoutColumn],
-      columnFlaws: state === null ? [] : columnFlawsIn(state).map(shownFlaw),
+      columnFlaws: state === null ? [] : textsOf(columnFlawsIn(state)),
       notices: [...waits.map(text => ({ severity: 'warning' as const, text })), ...notices],
       freshness: { unflushedRecords, lagMs, flushIntervalMs, trouble },
       typing: progress && { files: progress.files, rows: progress.rows, bytes: progress.bytes, problem: progress.problem ?? null },
@@ -154,7 +154,7 @@ export async function openTable(record: TopicRecord, { tables }: AdminParts): Pr
 
 async function currentOf(record: TopicRecord, { parts, clock }: BrokerContext): Promise<Pick<Table, 'current' | 'currentFlaws'>> {
   const table = parts.tables.reader.openCurrent(record)
-  if (table === null) return { current: null, currentFlaws: (parts.currentRows.flaws.get(record.location) ?? []).map(shownFlaw) }
+  if (table === null) return { current: null, currentFlaws: [...(parts.currentRows.flaws.get(record.location) ?? [])] }
   const [{ store, location }, state] = [table, await table.readIfExists()]
   const current = {
     location: `${store.url}/${location}`,
@@ -162,7 +162,7 @@ async function currentOf(record: TopicRecord, { parts, clock }: BrokerContext): 
     committedAt: state === null ? null : await commitTime(store, location, state.version, clock),
     rows: sumOrNull((state?.files ?? []).map(rowsOf)),
   }
-  return { current, currentFlaws: state === null ? [] : storedFlawsOf(state).map(shownFlaw) }
+  return { current, currentFlaws: state === null ? [] : storedFlawsOf(state) }
 }
 
 async function pauseOf(

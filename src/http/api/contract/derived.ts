@@ -40,6 +40,10 @@ const derived = z.object({
   name: z.string(),
   state: z.enum(['running', 'paused', 'stopped']),
   problem: z.string().nullable().describe('Why the derived topic has stopped or is blocked.'),
+  failedRecord: z
+    .object({ source: z.string(), partition: z.int(), offset: z.int() })
+    .optional()
+    .describe('The source record that has stopped the derived topic, if any.'),
   sql: z.string().nullable().describe("The query. Null if the caller may not describe the topic's configs."),
   owner: z.string(),
   onError,

@@ -1,4 +1,4 @@
-/** How the problem of a stopped derived topic names a source record. The problem is stored as text, in which the console finds the record. */
+/** How the problem of a stopped derived topic names a source record. */
 
 export interface SourceRecord {
   readonly source: string
@@ -23,11 +23,4 @@ export function recordText({ source, partition, offset }: SourceRecord): string 
 
 export function causeText({ kind, field }: { readonly kind: keyof typeof causes; readonly field?: string | undefined }): string {
   return kind === 'type' && field !== undefined ? `the field ${field} has a type that the query cannot use` : causes[kind]
-}
-
-/** Also reads the problems that earlier releases stored. Returns null unless the problem names a record of one of the sources. */
-export function recordIn(problem: string, sources: readonly string[]): SourceRecord | null {
-  const [, offset, partition, name] = /record (?:at|from) offset (\d+) of partition (\d+) of (\S+)/.exec(problem) ?? []
-  const source = sources.find(one => one === name) ?? sources.find(one => `${one}.` === name)
-  return source === undefined ? null : { source, partition: Number(partition), offset: Number(offset) }
 }

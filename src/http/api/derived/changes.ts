@@ -40,6 +40,6 @@ export async function changeDerivation(
 }
 
 export function inState(derivation: Derivation, state: 'running' | 'paused'): Derivation {
-  const { reason: _, ...others } = derivation
+  const { reason: _, failedRecord: _record, ...others } = derivation
   return { ...others, state }
 }

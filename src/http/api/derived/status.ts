@@ -1,7 +1,7 @@
 /** The state and the lag of derived topics. */
 import { atOnce } from '../../../../storage/tasks/at-once.ts'
 import { currentTableOf } from '../../../../storage/current/location.ts'
-import { isDerived } from '../../../../storage/journal/derivations.ts'
+import { failedRecordOf, isDerived } from '../../../../storage/journal/derivations.ts'
 import type { DerivationSource } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { TopicId } from '../../../../storage/types.ts'
@@ -73,10 +73,24 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
       sources.reduce<number | null>((all, one) => (all === null || one[part] === null ? null : all + one[part]), 0)
     const seesQuery = caller.permission.allows('records') && caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))
     const shown = { problem: problems.get(topic.id) ?? null, sql: seesQuery ? sql : null, owner: `User:${owner}` }
+    const failedRecord = failedRecordOf(
+      topic.derivation!,
+      sources.map(({ name }) => name),
+    )
     const lacks = lacksIn(topic)
     const ofFields = await fieldWarnings(topic, notes.get(topic.id) ?? {}, allPositions, context)
     const warnings = [...lacks, ...unprovedWarnings(topic, seesQuery), ...ofFields].map(hide)
-    statuses.push({ name: topic.name, state, ...shown, onError, sources, lag: sum('lag'), failed: sum('failed'), warnings })
+    statuses.push({
+      name: topic.name,
+      state,
+      ...shown,
+      ...(failedRecord !== null && { failedRecord }),
+      onError,
+      sources,
+      lag: sum('lag'),
+      failed: sum('failed'),
+      warnings,
+    })
   })
   return statuses.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
