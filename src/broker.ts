@@ -163,7 +163,12 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   started.schemas = storage.schemas
   troubles.follow(engine.bundles, journal)
   const tables = { journal, store: storage.store, checkpoints: storage.checkpoints }
-  const reader = new FreshTables({ ...tables, engine, placeOf: storage.attached.placeOf, flushesOnRead: config['table.flush.on.read'] })
+  const reader = new FreshTables({
+    ...tables,
+    engine,
+    placeOf: storage.attached.placeOfAttached,
+    flushesOnRead: config['table.flush.on.read'],
+  })
   started.tables = { ...tables, attached: storage.attached.topics, reader }
 
   const endpoints = listeners.map(({ endpoint }) => endpoint)
@@ -235,7 +240,6 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     derivedNotes: () => derived.notes(),
     declarationsDigest: () => files.declarations.current.digest,
     literals: () => literalsOf(broker, files),
-    formerLogins: () => [...server.formerLogins(), ...(http?.formerLogins() ?? [])],
     scheduledBackups,
     startedAt,
     stopping,

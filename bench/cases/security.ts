@@ -110,8 +110,8 @@ async function start(context: CaseContext, tls: boolean, options: TargetOptions 
   const { cert, key } = await (await createAuthority()).issue([{ shortName: 'CN', value: 'broker' }])
   const args = [
     `--listeners=${tls ? 'SASL_SSL' : 'SASL_PLAINTEXT'}://127.0.0.1:0`,
-    `--ssl-keystore-certificate-chain=${cert}`,
-    `--ssl-keystore-key=${key}`,
+    ...(tls ? [`--ssl-keystore-certificate-chain=${cert}`, `--ssl-keystore-key=${key}`] : []),
+    '--http-auth=none',
     '--sasl-enabled-mechanisms=PLAIN',
     `--sasl-users=${user.login}`,
     ...(options.args ?? []),

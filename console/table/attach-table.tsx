@@ -32,7 +32,7 @@ export function AttachTable(): ReactNode {
     <FormDialog title="Attach a table" description={description} action="Attach" onSubmit={attach}>
       <TextField
         label="Table location"
-        hint="Must be next to the broker’s store, or in a location listed in the attach.allow setting."
+        hint="Must be inside the broker’s store, or in a location listed in the attach.allow setting."
         name="table"
         placeholder="s3://lake/clicks"
         required

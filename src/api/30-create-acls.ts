@@ -22,7 +22,7 @@ export const createAcls: ApiHandler<CreateAclsRequest, CreateAclsResponse> = {
     const problem = await broker.acls.create(valid)
     if (problem === null) {
       logAcls('ACLs created', valid, broker, context)
-      warnOfIdleAcls(new Map(valid.map(acl => [acl, [acl]])), true, broker.log)
+      warnOfIdleAcls(new Map(valid.map(acl => [acl, [acl]])), broker.log)
     }
     return {
       results: acls.map(acl => {

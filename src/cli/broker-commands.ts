@@ -3,6 +3,8 @@
  * and leave the work to `cli.host`.
  */
 import type { Command } from 'commander'
+import { ConfigError, forStart } from '../config/load.ts'
+import { printable } from '../config/printable.ts'
 import { configJson, configTable } from '../config/print.ts'
 import { slowLaneWarnings } from '../cost/budget.ts'
 import { withStoreDefaults } from '../cost/providers.ts'
@@ -33,7 +35,7 @@ export function serve(command: Command, cli: Cli): void {
     .description(
       `${command.description()}. Each flag is also an environment variable, such as BAYOU_NODE_ID. bayou config prints all values.`,
     )
-    .action(() => withConfig(command, cli, loaded => cli.host.serve(loaded)))
+    .action(() => withConfig(command, cli, loaded => cli.host.serve(forStart(loaded))))
 }
 
 export function printConfig(command: Command, cli: Cli): void {
@@ -44,6 +46,9 @@ export function printConfig(command: Command, cli: Cli): void {
       host.out(json === true ? configJson(loaded) : configTable(loaded))
       for (const { message, settings } of [...loaded.warnings, ...slowLaneWarnings(loaded.config, providers)])
         host.error(`bayou: warning: ${message} (${settings.join(', ')})\n`)
+      const { problems, notes } = await (await import('../start/preflight.ts')).preflight(loaded)
+      for (const note of notes) host.error(`bayou: note: ${printable(note)}\n`)
+      if (problems.length > 0) throw new ConfigError(problems)
       return exitCodes.ok
     }),
   )

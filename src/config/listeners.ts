@@ -70,6 +70,13 @@ export function settingsOf({ name, protocol }: ListenerConfig, config: Config): 
   return { ...config, ...clientAuth, ...replaced, ...(isBetween && { 'one.address': null }), ...own }
 }
 
+/** Whether all clients of the listener must authenticate, with SASL or with a certificate. */
+export function authenticates(listener: ListenerConfig, config: Config): boolean {
+  return (
+    listener.protocol.startsWith('SASL') || (listener.protocol === 'SSL' && settingsOf(listener, config)['ssl.client.auth'] === 'required')
+  )
+}
+
 /**
  * Returns the settings of each listener whose OAUTHBEARER tokens the HTTP port also accepts. A listener that allows unsigned tokens only by
  * its own override relies on a trusted network, and is left out.

@@ -8,7 +8,7 @@ import { reconcileListeners } from './listener-forms.ts'
 import { printable } from './printable.ts'
 import { brokenRelations } from './relations.ts'
 import { clientVariables } from './client-variables.ts'
-import { securityWarnings } from './security-warnings.ts'
+import { securityRefusals, securityWarnings } from './security-warnings.ts'
 import { flagName, presets, settingNames, settingOf, variableName } from './settings.ts'
 import type { Config, SettingName } from './settings.ts'
 import { settingsIn } from './settings-file.ts'
@@ -95,6 +95,24 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     ...securityWarnings(config, name => given.has(name)),
   ]
   return { config, origins: origins as Record<SettingName, string>, ignored, warnings }
+}
+
+/**
+ * Returns the settings for security that would have no effect. They stop only a broker: other commands may see a part of its settings,
+ * such as the token in its environment.
+ */
+export function idleSecurity({ config, origins }: LoadedConfig): ConfigProblem[] {
+  return securityRefusals(config, name => origins[name] !== 'default').map(({ message, settings }) => ({
+    setting: settings[0]!,
+    message: `${settings.join(', ')}: ${message}`,
+  }))
+}
+
+/** Returns `loaded`, or throws ConfigError if a broker must not start with it. */
+export function forStart(loaded: LoadedConfig): LoadedConfig {
+  const problems = idleSecurity(loaded)
+  if (problems.length > 0) throw new ConfigError(problems)
+  return loaded
 }
 
 /** Sets the profile, unless the sources have named one. `reason` becomes its origin. */

@@ -1,6 +1,7 @@
 /** Relations between settings, such as a minimum that must not exceed its maximum. They are checked at the start. */
 import { issuerSettingsOf, listenerProblems, overrideProblems, tokenSettingsOf } from './listeners.ts'
 import { heartbeatGroupTypes, rangedGroupConfigs } from './group-settings.ts'
+import { httpAuthOf } from './http-access.ts'
 import type { ListenerProblem } from './listeners.ts'
 import type { Config, SettingName } from './settings.ts'
 
@@ -69,7 +70,7 @@ function* httpProblems(config: Config): Generator<RelationProblem> {
     if (config['console.oidc.client.secret'] !== '') yield { name, advice: 'console.oidc.client.secret has no effect without it' }
     return
   }
-  if (config['http.auth'] === 'none') yield { name, advice: 'it requires http.auth = bearer, or basic to accept passwords as well' }
+  if (httpAuthOf(config) === 'none') yield { name, advice: 'it requires http.auth = bearer, or basic to accept passwords as well' }
   if (issuerSettingsOf(config) === undefined)
     yield {
       name,

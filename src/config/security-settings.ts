@@ -150,7 +150,7 @@ export const saslSettings = {
       '',
       anything,
       'a list of strings',
-      'Accepted token audiences (aud claim). A token must have at least one. If empty, any audience is accepted.',
+      'Accepted token audiences (aud claim). A token must have at least one. Required for signed tokens.',
     ),
   ),
   'sasl.oauthbearer.clock.skew.seconds': kafka(
@@ -169,7 +169,7 @@ export const authorizationSettings = {
       '',
       /^(org\.apache\.kafka\.metadata\.authorizer\.StandardAuthorizer|kafka\.security\.authorizer\.AclAuthorizer)?$/,
       'org.apache.kafka.metadata.authorizer.StandardAuthorizer or an empty string',
-      'Enables ACL authorization. If empty, all clients may perform all operations.',
+      'Enables ACL authorization. If empty, all clients may perform all operations. A cluster that has ACLs, or last ran with an authorizer, starts only if this is set, possibly to an empty string.',
     ),
   ),
   'super.users': kafka(

@@ -16,6 +16,9 @@ export interface Copy {
   readonly declarations: Declarations
 }
 
+const mayLackAcls =
+  'The file has no list under acls, and may have lost its denials. Correct declarations.file, or write "acls: []" if it has none'
+
 export class OwnCopy {
   /** The last valid content. */
   current: Copy = { digest: '', declarations: noDeclarations }
@@ -37,13 +40,17 @@ export class OwnCopy {
 
   /**
    * Reads the file at a start. A bad file reaches all brokers at once, so it must not keep them from restarting: it is enough that its ACLs
-   * are valid, and `reload` reports the rest. Only the first start of the process can fail, with ConfigError.
+   * are known, and `reload` reports the rest. Only the first start of the process can fail, with ConfigError.
    */
   async open(clock: Clock): Promise<void> {
     const path = this.#config['declarations.file']
     if (path === '' || (this.#isOpen && !canFollow(path))) return
     const invalid = await this.#load(clock)
-    if (!this.#isOpen && invalid !== null && (invalid.acls === null || !canFollow(path))) throw this.#refusal(invalid)
+    if (!this.#isOpen && invalid !== null) {
+      if (invalid.acls === null || !canFollow(path)) throw this.#refusal(invalid)
+      if (invalid.listsAcls !== true && this.#config['authorizer.class.name'] !== '')
+        throw this.#refusal({ ...invalid, problem: `${invalid.problem}. ${mayLackAcls}` })
+    }
     this.#isOpen = true
   }
 

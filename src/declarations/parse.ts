@@ -11,6 +11,7 @@ import { kafkaString } from '../http/api/contract/route.ts'
 import { quotaProblem } from '../metadata/quota-store.ts'
 import type { QuotaAlteration } from '../metadata/quota-store.ts'
 import { defaultName, entityText } from '../quotas/quota-entity.ts'
+import { idleDenial } from '../security/acl-warnings.ts'
 import { parseAcl } from '../security/acls.ts'
 import { DECLARATIONS_MAX, checkedDeclaration } from '../topics/topic-declarations.ts'
 import type { TopicDeclaration } from '../topics/topic-declarations.ts'
@@ -127,6 +128,8 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
       if (/(?<!\\);| (ALLOW|DENY) \S+ \S+ User:/.test(acl.principal))
         throw new Invalid(path, 'it has several ACLs or a semicolon; give each ACL an entry of its own, with the same indentation')
       if (config['authorizer.class.name'] === '') throw new Invalid(path, 'ACLs have no effect unless authorizer.class.name is set')
+      const idle = idleDenial(acl)
+      if (idle !== null) throw new Invalid(path, idle)
       return acl
     })
     ofAcls = { acls, ...(Array.isArray(lists.acls) && { listsAcls: true }) }

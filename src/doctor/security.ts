@@ -1,9 +1,9 @@
 /** Checks the security settings of a broker: what is open to the network, what has no effect, and certificates that expire. */
 import { isLoopback } from '../config/addresses.ts'
-import { listenersOf, settingsOf } from '../config/listeners.ts'
+import { httpAuthOf, isHttpClosed } from '../config/http-access.ts'
+import { authenticates, listenersOf, settingsOf } from '../config/listeners.ts'
 import { securityWarnings } from '../config/security-warnings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
-import type { SignedIn } from '../security/principal.ts'
 import { SecuritySettingError } from '../security/setting-error.ts'
 import { readTlsFiles, tlsIdentities } from '../security/tls-material.ts'
 import { sentence } from './finding.ts'
@@ -11,7 +11,6 @@ import type { Finding } from './finding.ts'
 
 const DAY_MS = 86_400_000
 const EXPIRY_DAYS = 30
-const ADDRESSES_MAX = 10
 
 export function* checkSecurity(config: Config, isGiven: (name: SettingName) => boolean, nowMs: number): Generator<Finding> {
   for (const { message, settings } of securityWarnings(config, isGiven))
@@ -22,11 +21,11 @@ export function* checkSecurity(config: Config, isGiven: (name: SettingName) => b
     const hasTls = protocol.endsWith('SSL')
     if (hasTls) yield* checkCertificates(own, subject, nowMs)
     if (isLoopback(address.host)) continue
-    const authenticates = protocol.startsWith('SASL') || (hasTls && own['ssl.client.auth'] === 'required')
+    const needsLogin = authenticates(listener, config)
     if (config['authorizer.class.name'] === '') {
       const advice = 'Set authorizer.class.name, and use ACLs to grant each user only the permissions it needs.'
       const message = 'Authentication is not required, so any client that can reach this listener can read, write and delete all topics.'
-      if (authenticates)
+      if (needsLogin)
         yield {
           ...warning('security.acls', subject, 'Authorization is disabled, so every authenticated user has full access.', advice),
           severity: 'info',
@@ -34,7 +33,7 @@ export function* checkSecurity(config: Config, isGiven: (name: SettingName) => b
       else yield warning('security.authentication', subject, message, `Use the SASL_SSL protocol in the listeners setting. ${advice}`)
     }
     if (hasTls) continue
-    const sendsSecrets = authenticates && own['sasl.enabled.mechanisms'].some(mechanism => !mechanism.startsWith('SCRAM'))
+    const sendsSecrets = needsLogin && own['sasl.enabled.mechanisms'].some(mechanism => !mechanism.startsWith('SCRAM'))
     const message = `${sendsSecrets ? 'Passwords, tokens and records' : 'Records'} are sent over the network unencrypted.`
     yield warning('security.encryption', subject, message, 'Use the SASL_SSL or SSL protocol in the listeners setting.')
   }
@@ -47,32 +46,12 @@ export function checkLiterals(warnings: Readonly<Record<string, readonly string[
   return Object.entries(warnings).flatMap(([setting, all]) => all.map(one => warning('security.literal', setting, sentence(one), advice)))
 }
 
-/** A new password closes no connection, so that a planned rotation interrupts nothing. After a leak, that must not go unnoticed. */
-export function checkFormerLogins(nodeId: number, logins: readonly SignedIn[]): Finding[] {
-  const advice =
-    'After a planned rotation, restart these clients with the new password. If the old password has leaked, delete the user, wait until this finding disappears, and create the user again.'
-  return Array.from(
-    Map.groupBy(logins, ({ user }) => user),
-    ([user, own]) => {
-      const addresses = [...new Set(own.map(({ address }) => address))]
-      const from = `${addresses.slice(0, ADDRESSES_MAX).join(', ')}${addresses.length > ADDRESSES_MAX ? ' and others' : ''}`
-      const connections = own.length === 1 ? '1 connection' : `${own.length} connections`
-      return warning(
-        'security.password',
-        `user ${user}`,
-        `Broker ${nodeId} has ${connections} that authenticated with an old password, from ${from}.`,
-        advice,
-      )
-    },
-  )
-}
-
 function* checkHttp(config: Config, nowMs: number): Generator<Finding> {
-  const { http, 'http.auth': auth, 'http.api': api, 'http.tls': hasTls } = config
+  const { http, 'http.api': api, 'http.tls': hasTls } = config
   const [id, subject] = ['security.http', 'HTTP port']
   if (http !== null && hasTls) yield* checkCertificates(config, subject, nowMs)
-  if (http === null || isLoopback(http.host)) return
-  if (auth !== 'none') {
+  if (http === null || isLoopback(http.host) || isHttpClosed(config)) return
+  if (httpAuthOf(config) !== 'none') {
     if (!hasTls) yield warning(id, subject, 'Passwords or tokens are sent over the network unencrypted.', 'Set http.tls.')
   } else if (api === 'read' || api === 'write') {
     const message = `Any client that can reach the HTTP port can ${api === 'read' ? 'read records' : 'read records and change topics'} as User:ANONYMOUS.`

@@ -7,7 +7,6 @@ import { fastify } from 'fastify'
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Address } from '../config/setting.ts'
 import type { LiveCertificates } from '../security/live-certificates.ts'
-import type { SignedIn } from '../security/principal.ts'
 import { apiDialect } from './gate/dialects.ts'
 import type { Gate } from './gate/gate.ts'
 import type { Service } from './gate/route.ts'
@@ -16,8 +15,6 @@ export interface HttpServer {
   /** The address with the port in use. */
   readonly address: Address
   readonly services: readonly Service[]
-  /** The open requests that have signed in with a password that their user no longer has. */
-  formerLogins(): SignedIn[]
   /** Closes all connections, also those with open requests. */
   close(): Promise<void>
 }
@@ -53,7 +50,6 @@ export async function startHttpServer(options: HttpOptions): Promise<HttpServer>
   return {
     address: { host: address.host, port },
     services,
-    formerLogins: () => gate.formerLogins(),
     async close() {
       certificates?.close()
       await app.close()

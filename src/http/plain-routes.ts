@@ -9,8 +9,11 @@
  *   /              the console; see `console-files.ts`
  */
 import type { Registry } from 'prom-client'
+import { isHttpClosed } from '../config/http-access.ts'
+import type { Config } from '../config/settings.ts'
 import { ApiError } from './api/contract/api-error.ts'
-import { toMonitor } from './gate/caller.ts'
+import { onCluster, toMonitor } from './gate/caller.ts'
+import type { Caller } from './gate/caller.ts'
 import { plainDialect } from './gate/dialects.ts'
 import type { Reply, Route, Routes, Rule, Service } from './gate/route.ts'
 import type { HttpSource } from './http-source.ts'
@@ -20,13 +23,16 @@ const probe: Rule = { admits: 'probes', exposes: 'nothing', acl: 'none' }
 /** The rule of the monitoring routes. The setting `http.api` does not turn them off, because they existed before it. */
 const monitoring: Rule = { admits: 'users', exposes: 'nothing', acl: 'each' }
 
+/** A line of Prometheus text with a label whose value a user has chosen. */
+const namedSeries = /^\w+\{(?:.*,)?(?:topic|group|client|link|target)=".*\n/gm
+
 export function plainService(all: readonly Route[]): Service {
   const hint = 'The console is at /, and /api/v1/openapi.json has the paths of the API.'
   const routes: Routes = { all, unmatched: (_, path) => new ApiError(404, 'NO_SUCH_ROUTE', `no such path: ${path.slice(0, 300)}`, hint) }
   return { dialect: plainDialect, routes: () => routes }
 }
 
-export function statusRoutes(source: HttpSource, registry: Registry, areMetricsPublic: boolean): Route[] {
+export function statusRoutes(source: HttpSource, registry: Registry, config: Config): Route[] {
   return [
     { key: 'GET /health/live', rule: probe, answer: () => ok({ status: 'live' }) },
     {
@@ -39,11 +45,7 @@ export function statusRoutes(source: HttpSource, registry: Registry, areMetricsP
         return ok({ status: 'ready', ...(unserved.length > 0 && { unserved }) })
       },
     },
-    {
-      key: 'GET /metrics',
-      rule: areMetricsPublic ? { admits: 'everybody', exposes: 'nothing', acl: 'none' } : { ...monitoring, acl: () => toMonitor() },
-      answer: async () => ({ ...ok(await registry.metrics()), headers: { 'content-type': registry.contentType } }),
-    },
+    metricsRoute(registry, config),
     {
       key: 'GET /v1/topics',
       rule: monitoring,
@@ -69,6 +71,22 @@ export function statusRoutes(source: HttpSource, registry: Registry, areMetricsP
     },
     ...versionRoutes(source, monitoring),
   ]
+}
+
+/** With `http.auth` = auto, everybody gets the metrics, but only those who could learn names on the Kafka port get the series with names. */
+function metricsRoute(registry: Registry, config: Config): Route {
+  const [isPublic, isAuto, isClosed] = [config['http.metrics.public'], config['http.auth'] === 'auto', isHttpClosed(config)]
+  const mayDescribe = (caller: Caller): boolean =>
+    config['authorizer.class.name'] === '' || (caller.hasAcls && caller.may(onCluster('DESCRIBE')))
+  return {
+    key: 'GET /metrics',
+    rule: isPublic || isAuto ? { admits: 'everybody', exposes: 'nothing', acl: 'none' } : { ...monitoring, acl: () => toMonitor() },
+    async answer({ caller }) {
+      const text = await registry.metrics()
+      const showsNames = isPublic || !isAuto || (!isClosed && mayDescribe(caller))
+      return { ...ok(showsNames ? text : text.replaceAll(namedSeries, '')), headers: { 'content-type': registry.contentType } }
+    },
+  }
 }
 
 function ok(body: object | string): Reply {

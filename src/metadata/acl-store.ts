@@ -8,6 +8,7 @@ import type { Journal } from '../../storage/journal/journal.ts'
 import { lengthOf, resourceKey } from '../../storage/journal/state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { Config } from '../config/settings.ts'
+import { idleDenial } from '../security/acl-warnings.ts'
 import { entryText, parseAcl, parseEntry, parsePattern, patternText } from '../security/acls.ts'
 import type { Acl, AclEntry, ResourcePattern } from '../security/acls.ts'
 import type { AclEntries } from '../security/authorizer.ts'
@@ -113,7 +114,7 @@ export class AclStore {
       })
       const tooMuch =
         configsTotalProblem(state, added) ??
-        (count > 0 && countOf(state) + count > aclsMax ? `There can be at most ${aclsMax} ACLs.` : null)
+        (count > 0 && countOfAcls(state) + count > aclsMax ? `There can be at most ${aclsMax} ACLs.` : null)
       return tooMuch === null ? changes : { kind: 'refused' as const, reason: { code: KafkaError.POLICY_VIOLATION, message: tooMuch } }
     })
     if (outcome.kind === 'appended') return null
@@ -126,12 +127,18 @@ export function configuredAcls({ acls }: Pick<Config, 'acls'>): readonly Acl[] {
   return acls.split(/[;\n]/).flatMap(text => {
     if (text.trim() === '') return []
     const acl = parseAcl(text)
-    if (acl !== null) return [acl]
-    throw new SecuritySettingError(`acls has "${text.trim()}", which is not an ACL such as "TOPIC:LITERAL:orders ALLOW READ * User:alice"`)
+    if (acl === null)
+      throw new SecuritySettingError(
+        `acls has "${text.trim()}", which is not an ACL such as "TOPIC:LITERAL:orders ALLOW READ * User:alice"`,
+      )
+    const idle = idleDenial(acl)
+    if (idle !== null) throw new SecuritySettingError(`in acls, ${idle}`)
+    return [acl]
   })
 }
 
-function countOf({ resources }: JournalState): number {
+/** The number of ACLs in the journal. */
+export function countOfAcls({ resources }: JournalState): number {
   let count = 0
   for (const { resource, configs } of resources.values()) if (resource === 'acl') count += Object.keys(configs).length
   return count

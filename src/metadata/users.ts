@@ -47,9 +47,6 @@ export class Users implements Credentials {
   readonly #journal: Journal
   readonly #clock: Clock
   #configured: ConfiguredUsers = new Map()
-  /** A configured user that is removed and added again gets another generation, so its earlier sessions stay revoked. */
-  #generations = new Map<string, string>()
-  #readings = 0
   #seen: { readonly resources: JournalState['resources'] | null; readonly names: readonly string[] } = { resources: null, names: [] }
 
   constructor(journal: Journal, clock: Clock, configured: ConfiguredUsers) {
@@ -60,8 +57,6 @@ export class Users implements Credentials {
 
   /** Replaces the users of `sasl.users`. */
   configure(configured: ConfiguredUsers): void {
-    const generation = `configured ${this.#readings++}`
-    this.#generations = new Map(configured.keys().map(name => [name, this.#generations.get(name) ?? generation]))
     this.#configured = configured
   }
 
@@ -81,14 +76,8 @@ export class Users implements Credentials {
     return text === undefined ? null : parseCredential(text)
   }
 
-  generationOf(user: string, mechanism: ScramMechanism): string | null {
-    if (this.#configured.has(user)) return this.#generations.get(user)!
-    const configs = this.#journal.state.resources.get(resourceKey('user', user))?.configs
-    return configs?.[mechanism] === undefined ? null : (configs[generationKey(mechanism)] ?? '')
-  }
-
   has(user: string): boolean {
-    return scramMechanisms.some(mechanism => this.generationOf(user, mechanism) !== null)
+    return scramMechanisms.some(mechanism => this.find(user, mechanism) !== null)
   }
 
   /** The names of all users. */
@@ -111,7 +100,7 @@ export class Users implements Credentials {
           problems.set(user, problem)
           continue
         }
-        const configs = changed(current ?? {}, change, state.version + 1)
+        const configs = changed(current ?? {}, change)
         added += lengthOf(configs) - lengthOf(current ?? {}) + (current === undefined ? user.length : 0)
         altered.set(user, configs)
       }
@@ -164,21 +153,10 @@ export class Users implements Credentials {
   }
 }
 
-/** The name of the config that holds the journal version at which a credential was created. Credentials of earlier releases have none. */
-function generationKey(mechanism: ScramMechanism): string {
-  return `${mechanism}.since`
-}
-
-/** The configs of a user after a change in this version of the journal. */
-function changed(
-  configs: Readonly<Record<string, string>>,
-  { mechanism, credential }: CredentialChange,
-  version: number,
-): Record<string, string> {
-  const { [mechanism]: before, [generationKey(mechanism)]: _, ...others } = configs
-  if (credential === null) return others
-  const kept = before === undefined ? { ...others, [generationKey(mechanism)]: String(version) } : configs
-  return { ...kept, [mechanism]: formatCredential(credential) }
+/** The configs of a user after a change. Releases up to 0.10.0 stored `<mechanism>.since` beside a credential, and it goes with it. */
+function changed(configs: Readonly<Record<string, string>>, { mechanism, credential }: CredentialChange): Record<string, string> {
+  const { [mechanism]: _credential, [`${mechanism}.since`]: _since, ...others } = configs
+  return credential === null ? others : { ...others, [mechanism]: formatCredential(credential) }
 }
 
 /** Hashes a password, by default with a new salt. */

@@ -1,19 +1,22 @@
-/** Warns of ACLs that have no effect, or probably another one than was meant. */
+/** Finds ACLs that have no effect, or probably another one than was meant. Such a denial is refused, except by Kafka's API. */
 import type { Logger } from '../logging/logging.ts'
 import { canMatch } from './acl-hosts.ts'
-import { aclText, everyone, isUser, wildcard } from './acls.ts'
-import type { Acl, AclEntry, Permission, ResourcePattern } from './acls.ts'
+import { aclText, everyone, isUser, operationsOn, wildcard } from './acls.ts'
+import type { Acl, Operation, Permission } from './acls.ts'
 import type { AclEntries } from './authorizer.ts'
 
-const examplesMax = 5
 const namedMax = 100
 const warningsMax = 20
 const textLengthMax = 300
 
 /** Why an ACL may match no client. */
 const flaws = [
-  { reason: 'their principal does not begin with User:', isIn: ({ principal }: AclEntry) => !isUser(principal) },
-  { reason: 'their host is neither *, an IP address nor a network', isIn: ({ host }: AclEntry) => !canMatch(host) },
+  { reason: 'their principal does not begin with User:', isIn: ({ principal }: Acl) => !isUser(principal) },
+  { reason: 'their host is neither *, an IP address nor a network', isIn: ({ host }: Acl) => !canMatch(host) },
+  {
+    reason: 'they take a list, a star or a blank literally, or deny an operation that their resource does not have',
+    isIn: (acl: Acl) => acl.permission === 'DENY' && doubtOf(acl) !== null,
+  },
 ]
 
 export interface IdleAcls {
@@ -31,22 +34,31 @@ export function idleAcls(all: AclEntries): IdleAcls[] {
   })
 }
 
-function selected(all: AclEntries, isWanted: (entry: AclEntry) => boolean): Omit<IdleAcls, 'reason'> {
-  const found: Record<Permission, [ResourcePattern, AclEntry][]> = { DENY: [], ALLOW: [] }
-  for (const [pattern, entries] of all) for (const entry of entries) if (isWanted(entry)) found[entry.permission].push([pattern, entry])
-  const first = [...found.DENY, ...found.ALLOW].slice(0, namedMax)
-  const acls = first.map(([pattern, entry]) => aclText({ ...pattern, ...entry }).slice(0, textLengthMax))
+function selected(all: AclEntries, isWanted: (acl: Acl) => boolean): Omit<IdleAcls, 'reason'> {
+  const found: Record<Permission, Acl[]> = { DENY: [], ALLOW: [] }
+  for (const [{ type, pattern, name }, entries] of all) {
+    for (const { permission, operation, host, principal } of entries) {
+      const acl = { type, pattern, name, permission, operation, host, principal }
+      if (isWanted(acl)) found[permission].push(acl)
+    }
+  }
+  const acls = [...found.DENY, ...found.ALLOW].slice(0, namedMax).map(acl => aclText(acl).slice(0, textLengthMax))
   return { count: found.DENY.length + found.ALLOW.length, acls }
 }
 
-export function warnOfIdleAcls(all: AclEntries, hasAuthorizer: boolean, log: Pick<Logger, 'warn'>): void {
-  if (hasAuthorizer) {
-    for (const { reason, ...fields } of idleAcls(all)) log.warn(fields, `ACLs have no effect: ${reason}`)
-    return
-  }
-  const { count, acls } = selected(all, () => true)
-  const message = 'the ACLs in the store have no effect: all clients may do everything unless authorizer.class.name is set'
-  if (count > 0) log.warn({ count, acls: acls.slice(0, examplesMax) }, message)
+export function warnOfIdleAcls(all: AclEntries, log: Pick<Logger, 'warn'>): void {
+  for (const { reason, ...fields } of idleAcls(all)) log.warn(fields, `ACLs have no effect: ${reason}`)
+}
+
+/** Returns why the ACL is a denial that would protect nothing, with the remedy. Null for all other ACLs. */
+export function idleDenial(acl: Acl): string | null {
+  if (acl.permission !== 'DENY') return null
+  const reason = !isUser(acl.principal)
+    ? 'the principal of every client begins with User:'
+    : canMatch(acl.host)
+      ? doubtOf(acl)
+      : 'the host must be *, an IP address or a network'
+  return reason === null ? null : `"${aclText(acl).slice(0, textLengthMax)}" would deny nothing: ${reason}`
 }
 
 /** Returns warnings for the first ACLs in which a list or a star is taken literally. */
@@ -61,15 +73,20 @@ export function literalWarnings(acls: readonly (Acl & { readonly line?: number }
   return warnings
 }
 
-function doubtOf({ type, pattern, name, principal }: Acl): string | null {
+function doubtOf({ type, pattern, name, permission, operation, principal }: Acl): string | null {
+  const known: readonly Operation[] = operationsOn[type]
+  if (permission === 'DENY' && operation !== 'ALL' && !known.includes(operation))
+    return `a resource of the type ${type} has only the operations ALL, ${known.join(', ')}`
+  if (principal === 'User:') return 'the name of the user is missing'
   // The subject of a certificate has commas too, but each of its parts has an equals sign.
   if (/[,\s]User:/.test(principal) || /^[^=]*,[^=]*$/.test(principal))
     return 'everything after the first "User:" is treated as the name of one user. Create a separate ACL for each user'
-  if (/^User:\s/.test(principal)) return 'the space after "User:" is treated as part of the name. Remove it'
+  if (/^User:\s|[^\\]\s$/.test(principal)) return 'the space before or after the name of the user is treated as part of it. Remove it'
   if (principal !== everyone && /^[^=]*\*/.test(principal))
     return `the * is treated as part of the user's name, not as a wildcard. Only ${everyone} matches all users`
   if (pattern === 'LITERAL' && name === wildcard) return null
   if (type === 'TOPIC' ? name.includes(wildcard) : name.endsWith(wildcard))
     return 'the * is treated as part of the name, not as a wildcard. To match a prefix, use PREFIXED without the *; to match all names, use LITERAL:*'
-  return type === 'TOPIC' && /[^\w.-]/.test(name) ? 'the name is not a valid topic name. Create a separate ACL for each topic' : null
+  // The type TOPIC also covers erasures (`@erase:people`) and the subjects of the registry (`shop/order.proto`).
+  return type === 'TOPIC' && /[^\w.@:/-]/.test(name) ? 'the name is not a valid topic name. Create a separate ACL for each topic' : null
 }

@@ -25,6 +25,16 @@ export type Operation = keyof typeof operations
 export type PatternType = keyof typeof patternTypes
 export type Permission = keyof typeof permissions
 
+/** The operations that requests need on each type of resource. */
+export const operationsOn = {
+  TOPIC: ['READ', 'WRITE', 'CREATE', 'DELETE', 'ALTER', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
+  GROUP: ['READ', 'DELETE', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
+  CLUSTER: ['CREATE', 'DELETE', 'ALTER', 'DESCRIBE', 'CLUSTER_ACTION', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'IDEMPOTENT_WRITE'],
+  TRANSACTIONAL_ID: ['WRITE', 'DESCRIBE'],
+  DELEGATION_TOKEN: ['DESCRIBE'],
+  USER: ['CREATE_TOKENS', 'DESCRIBE_TOKENS'],
+} as const satisfies Record<ResourceType, readonly Operation[]>
+
 /** The only resource of the type CLUSTER. */
 export const clusterName = 'kafka-cluster'
 /** As a literal name, it stands for all resources of the type. As a host, it stands for all addresses. */

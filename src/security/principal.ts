@@ -4,12 +4,6 @@ export interface Principal {
   readonly name: string
 }
 
-/** An open connection of a user, with the IP address of its client. */
-export interface SignedIn {
-  readonly user: string
-  readonly address: string
-}
-
 /** A client that has not authenticated. */
 export const anonymous: Principal = { type: 'User', name: 'ANONYMOUS' }
 

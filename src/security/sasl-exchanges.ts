@@ -17,10 +17,8 @@ export type SaslStep =
       readonly token: Buffer
       readonly user: string
       readonly expiresMs: number | null
-      /** Whether the credential was deleted since. */
+      /** Whether the credential was changed or deleted since. */
       readonly isRevoked?: () => boolean
-      /** Whether the user has another password by now. */
-      readonly isOutdated?: () => boolean
     }
   /** `message` is for the client and does not tell whether the user exists; `user` is for the log. */
   | { readonly kind: 'failed'; readonly message: string; readonly user: string }
@@ -33,8 +31,6 @@ export interface SaslExchange {
 /** The SCRAM credentials of all users. */
 export interface Credentials {
   find(user: string, mechanism: ScramMechanism): ScramCredential | null
-  /** Returns an id that survives a password change, but differs once the credential was deleted. Null if there is no such credential. */
-  generationOf(user: string, mechanism: ScramMechanism): string | null
   /** A credential for an unknown user: it looks like a real one, and no password fits it. */
   decoy(user: string, mechanism: ScramMechanism): ScramCredential
   /** The strongest mechanism of a typical user. PLAIN uses it for unknown users. */
@@ -63,11 +59,8 @@ function authenticated(
   used: ScramCredential,
   token: Buffer,
 ): SaslStep | null {
-  const isOutdated = (): boolean => credentials.find(user, mechanism)?.storedKey.equals(used.storedKey) !== true
-  if (isOutdated()) return null
-  const generation = credentials.generationOf(user, mechanism)
-  const isRevoked = (): boolean => credentials.generationOf(user, mechanism) !== generation
-  return { kind: 'authenticated', token, user, expiresMs: null, isRevoked, isOutdated }
+  const isRevoked = (): boolean => credentials.find(user, mechanism)?.storedKey.equals(used.storedKey) !== true
+  return isRevoked() ? null : { kind: 'authenticated', token, user, expiresMs: null, isRevoked }
 }
 
 export class ScramExchange implements SaslExchange {

@@ -53,7 +53,6 @@ export class SaslSession {
   /** On the monotonic clock. */
   #expiresMs = Infinity
   #isRevoked: (() => boolean) | undefined
-  #isOutdated: (() => boolean) | undefined
 
   /** `authenticated` is called after the first authentication. */
   constructor(options: SaslOptions, client: string, authenticated: () => void) {
@@ -65,10 +64,6 @@ export class SaslSession {
 
   get principal(): Principal {
     return this.#principal ?? anonymous
-  }
-
-  get hasFormerPassword(): boolean {
-    return this.#isOutdated?.() === true
   }
 
   get mechanisms(): readonly string[] {
@@ -121,7 +116,6 @@ export class SaslSession {
     )
     this.#expiresMs = clock.monotonic() + lifetimeMs
     this.#isRevoked = step.isRevoked
-    this.#isOutdated = step.isOutdated
     if (this.#principal === null) {
       this.#principal = { type: 'User', name: step.user }
       this.#authenticated()
@@ -129,10 +123,10 @@ export class SaslSession {
     return { failure: null, token: step.token, lifetimeMs: lifetimeMs === Infinity ? 0 : Math.floor(lifetimeMs) }
   }
 
-  /** Returns why the connection must be closed regardless of what it sends (timeout, deleted user), or null. */
+  /** Returns why the connection must be closed regardless of what it sends (timeout, revoked password), or null. */
   problem(nowMs: number): string | null {
     if (this.#principal === null) return nowMs - this.#openedMs > authenticateWithinMs ? 'not authenticated in time' : null
-    return this.#isRevoked?.() === true ? 'the user was deleted' : null
+    return this.#isRevoked?.() === true ? 'the user was deleted or has another password' : null
   }
 
   /**

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../storage/env.ts'
 import type { Config } from '../config/settings.ts'
 import { anonymous, peerBroker } from '../security/principal.ts'
-import type { Principal, SignedIn } from '../security/principal.ts'
+import type { Principal } from '../security/principal.ts'
 import type { Logger, RateLimiter } from '../logging/logging.ts'
 import type { AddressQuotas } from '../quotas/address-quotas.ts'
 import type { Windows } from '../quotas/rates.ts'
@@ -186,13 +186,6 @@ export class KafkaServer {
   /** Connections of clients together with those that wait or whose TLS handshake is in progress. The limits count all. */
   get admitted(): number {
     return this.#admission.count
-  }
-
-  /** The connections that have signed in with a password that their user no longer has. */
-  formerLogins(): SignedIn[] {
-    return [...this.#connections.keys()].flatMap(({ authentication, ip }) =>
-      authentication?.hasFormerPassword === true ? { user: authentication.principal.name, address: ip } : [],
-    )
   }
 
   /** Serves the clients of a listener, which may be one of several; the server closes it, and `tls`, when it stops. */

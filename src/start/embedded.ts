@@ -1,5 +1,5 @@
 /** `import { start } from 'bayou'`: a broker inside another program. docs/EMBEDDING.md lists its effects on the process. */
-import { ConfigError, loadConfig } from '../config/load.ts'
+import { ConfigError, forStart, loadConfig } from '../config/load.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { createLogger } from '../logging/logging.ts'
 import type { Broker } from './embedded-broker.ts'
@@ -50,5 +50,5 @@ function load(settings: unknown): LoadedConfig {
     const message = 'processes is only for bayou serve: call start once for each broker, with one store and different values of node.id'
     throw new ConfigError([{ setting: 'processes', message }])
   }
-  return loaded
+  return forStart(loaded)
 }

@@ -62,6 +62,7 @@ export interface Ending {
 interface Settings extends LoadedConfig {
   readonly providers: Providers
   readonly files: OwnFiles
+  readonly hasServed?: boolean
   /** The size of the smallest segment that the store has refused, in an earlier incarnation of this broker. */
   readonly refusedSegmentBytes?: number
   /** The `cuts` of the last NetworkHealedError of this process. */
@@ -121,7 +122,7 @@ export class LaunchedBroker {
     this.#host = host
     this.#stopMs = loaded.config['shutdown.timeout.ms']
     this.#started = started
-    this.#settings = { ...loaded, config: withPortsOf(started.broker, loaded.config) }
+    this.#settings = { ...loaded, hasServed: true, config: withPortsOf(started.broker, loaded.config) }
     this.ended = this.#run()
   }
 
@@ -263,7 +264,7 @@ async function rejoin(settings: Settings, host: Host, { reason, pauses, check, s
  * port is opened.
  */
 async function open(settings: Settings, host: Host, beforeStart?: (store: ObjectStore) => Promise<void>): Promise<Started> {
-  const { config, origins, providers, files, refusedSegmentBytes = Infinity, earlierCuts = 0 } = settings
+  const { config, origins, providers, files, hasServed = false, refusedSegmentBytes = Infinity, earlierCuts = 0 } = settings
   const { log, hasProcessMetrics, beforeJoin, openWorkers } = host
   const onWait = (err: unknown): void => log.warn({ err }, 'the start waits for credentials for the store')
   const store = await openStoreAtStart(config.store, realEnv, storeOptions(config), onWait)
@@ -273,6 +274,7 @@ async function open(settings: Settings, host: Host, beforeStart?: (store: Object
       origins,
       providers,
       files,
+      hasServed,
       refusedSegmentBytes,
       earlierCuts,
       openWorkers,

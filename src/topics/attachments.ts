@@ -48,6 +48,10 @@ export function attachConfigOf(configs: Configs): AttachConfig {
   }
 }
 
+function attachmentOf(configs: Configs, placeOf: (address: string) => Promise<TablePlace>): Attachment {
+  return { config: attachConfigOf(configs), open: () => placeOf(configs['bayou.attach.table'] ?? '') }
+}
+
 function nullIfEmpty(text = ''): string | null {
   return text === '' ? null : text
 }
@@ -87,7 +91,7 @@ export class Attachments {
       epochOf,
       pollIntervalMs,
       matchRowsMax,
-      attachmentOf: ({ configs }) => this.#attachmentOf(configs),
+      attachmentOf: ({ configs }) => attachmentOf(configs, this.placeOfAttached),
     })
   }
 
@@ -106,7 +110,7 @@ export class Attachments {
   async check(configs: Configs): Promise<{ readonly kind: 'ok'; readonly configs: Configs } | TopicError> {
     const table = configs['bayou.attach.table']
     try {
-      const version = await this.topics.examine(this.#attachmentOf(configs))
+      const version = await this.topics.examine(attachmentOf(configs, this.placeOf))
       const isLatest = configs['bayou.attach.from'] === 'latest'
       return { kind: 'ok', configs: isLatest ? { ...configs, 'bayou.attach.from': `${VERSION}${version + 1}` } : configs }
     } catch (failure) {
@@ -126,10 +130,15 @@ export class Attachments {
     await Promise.allSettled(Array.from(this.#others.values(), async store => (await store).close()))
   }
 
-  /** Opens the store of the table at an address. Throws StoreError, `denied` if the broker may not read there. */
-  readonly placeOf = async (address: string): Promise<TablePlace> => {
+  /** Opens the store of a table that is to be attached. Throws StoreError, `denied` if the broker may not read there. */
+  readonly placeOf = (address: string): Promise<TablePlace> => this.#open(address, false)
+
+  /** As `placeOf`, for the table of an existing topic. */
+  readonly placeOfAttached = (address: string): Promise<TablePlace> => this.#open(address, true)
+
+  async #open(address: string, hasTopic: boolean): Promise<TablePlace> {
     const { config, store } = this.#deps
-    const found = tableAddress(address, config.store, listItems(config['attach.allow']), this.folders)
+    const found = tableAddress(address, config.store, listItems(config['attach.allow']), this.folders, hasTopic)
     if (found.kind === 'refused') throw new StoreError('denied', found.reason)
     if (found.kind === 'other' && found.mayBeLink === true) {
       const path = join(found.store, found.location)
@@ -143,10 +152,6 @@ export class Attachments {
       throw new StoreError('denied', `${address} belongs to another installation of Bayou: name its folder in the setting attach.allow`)
     }
     return place
-  }
-
-  #attachmentOf(configs: Configs): Attachment {
-    return { config: attachConfigOf(configs), open: () => this.placeOf(configs['bayou.attach.table'] ?? '') }
   }
 
   #other(address: string): Promise<ObjectStore> {

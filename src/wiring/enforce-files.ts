@@ -49,7 +49,7 @@ function enforceCopy(broker: Broker, own: OwnCopy): void {
     )
   }
   own.auditedAcls = own.acls
-  warnOfIdleAcls(acls.all(), broker.authorizer !== null, log)
+  if (broker.authorizer !== null) warnOfIdleAcls(acls.all(), log)
   warn(broker, 'acls', literalWarnings(configuredAcls(config)))
   warn(broker, 'declarations.file', literalWarnings(own.acls))
 }

@@ -49,7 +49,7 @@ export async function openHttp(parts: HttpParts): Promise<HttpServer | null> {
     const verify = portTokenVerifier(config, clock, log)
     const authentication = new Authentication({ config, clock, log, accounts: broker, verify })
     const gate = new Gate({ config, clock, log, authentication, authority: broker })
-    const plain = plainService([...statusRoutes(source, metrics.registry, config['http.metrics.public']), ...consoleRoutes()])
+    const plain = plainService([...statusRoutes(source, metrics.registry, config), ...consoleRoutes()])
     let signOnRoutes: Promise<Routes> | null = null
     const signOn: Service = {
       dialect: signOnDialect,

@@ -26,10 +26,16 @@ export type TableAddress =
 
 /**
  * `address`: a place in a bucket (`s3://bucket/path`), `file:///path`, an absolute path, or a path in the store. `store`: the address of
- * the broker's store. `allowed`: addresses below which tables may be read; if empty, the store's bucket or folder. `searched`: further such
- * addresses.
+ * the broker's store. `allowed`: addresses below which tables may be read; if empty, the store itself. `searched`: further such addresses.
+ * `isAttached`: a topic has this table already. Releases up to 0.10.0 allowed the store's whole bucket by default, and such topics go on.
  */
-export function tableAddress(address: string, store: string, allowed: readonly string[], searched: readonly string[]): TableAddress {
+export function tableAddress(
+  address: string,
+  store: string,
+  allowed: readonly string[],
+  searched: readonly string[],
+  isAttached = false,
+): TableAddress {
   const isMemory = store === 'memory:'
   if (isMemory && !isAbsolute(address)) return own(address)
   const root = isMemory ? store : normal(store)
@@ -48,7 +54,7 @@ export function tableAddress(address: string, store: string, allowed: readonly s
     return prefixes.length === 0 ? found : { ...found, unlessInstalledAt: prefixes }
   }
   if (table.startsWith(`${root}/`)) return guarded(own(table.slice(root.length + 1)))
-  const given = allowed.length > 0 || isMemory ? allowed : [bucketOf(root) ?? root]
+  const given = allowed.length > 0 || isMemory ? allowed : [(isAttached ? bucketOf(root) : null) ?? root]
   const roots = [...given, ...searched.filter(isAbsolute)].map(normal).filter(place => place !== null)
   // Take the innermost allowed folder, because symbolic links below it are not followed.
   const [above] = roots.filter(place => contains(place, table)).sort((a, b) => b.length - a.length)

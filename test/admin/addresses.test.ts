@@ -19,7 +19,12 @@ test('the word "at" in the path of a store is a part of the path', async t => {
 
 test('the settings hide the password in a URL', async () => {
   const name = 'sasl.oauthbearer.jwks.endpoint.url'
-  await using broker = await start({ [name]: 'https://reader:secret@127.0.0.1:1/keys' })
+  await using broker = await start({
+    listeners: 'PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0',
+    'sasl.enabled.mechanisms': 'OAUTHBEARER',
+    'sasl.oauthbearer.expected.audience': 'kafka',
+    [name]: 'https://reader:secret@127.0.0.1:1/keys',
+  })
   const { settings } = await apiAt(broker.url!).call('GET /settings', {})
   assert.equal(settings.find(setting => setting.name === name)?.value, 'https://reader:***@127.0.0.1:1/keys')
 })

@@ -205,7 +205,9 @@ test("the ACLs of a subject's topic hold for an external registry too", async ()
 })
 
 test('if all Kafka listeners authenticate and the HTTP port does not, schemas are not shown', async () => {
-  const api = apiAt(urlOf(await start({ '--listeners': 'SASL_PLAINTEXT://127.0.0.1:0', '--sasl-users': 'admin:admin-secret' })))
+  const api = apiAt(
+    urlOf(await start({ '--listeners': 'SASL_PLAINTEXT://127.0.0.1:0', '--sasl-users': 'admin:admin-secret', '--http-auth': 'none' })),
+  )
   await refused(api.call('GET /subjects', {}), 403, 'SCHEMAS_NOT_ALLOWED', /require authentication/)
   await refused(api.call('GET /schemas/:schema/source', { schema: '1' }), 403, 'SCHEMAS_NOT_ALLOWED')
 })

@@ -24,11 +24,23 @@ after(() => rm(top, { recursive: true }))
 const disk = await openStore(top, env)
 
 /** The folder `top` stands for the bucket `s3://b`. */
-async function placesOf(store: string, allow = '', tables = ''): Promise<Attachments['placeOf']> {
+async function attachmentsOf(store: string, allow = '', tables = ''): Promise<Attachments> {
   const open = (address: string): Promise<ObjectStore> => openForeignStore(address.replace('s3://b', top), env)
   const config = { store, 'attach.allow': allow, 'attach.tables': tables }
-  return new Attachments({ env, config, store: await open(store), openStore: open } as never).placeOf
+  return new Attachments({ env, config, store: await open(store), openStore: open } as never)
 }
+const placesOf = async (store: string, allow = '', tables = '') => (await attachmentsOf(store, allow, tables)).placeOf
+
+test('a table beside the store is attached only if a setting names it, but an existing topic goes on', async () => {
+  const { placeOf, placeOfAttached } = await attachmentsOf('s3://b/own')
+  for (const address of ['s3://b/hr/salaries', 's3://b/own-too/t']) {
+    await assert.rejects(placeOf(address), { kind: 'denied', message: /attach\.allow/ })
+    await placeOfAttached(address)
+  }
+  await assert.rejects(placeOfAttached('s3://c/hr/salaries'), { kind: 'denied' })
+  for (const named of [await placesOf('s3://b/own', 's3://b/hr'), await placesOf('s3://b/own', '', 's3://b/hr/*')])
+    await named('s3://b/hr/salaries')
+})
 
 test('a table in a local folder of attach.allow is attached and followed', async t => {
   const rows = new RowTable(await openStore(join(top, 'local'), env))
@@ -48,7 +60,7 @@ test('a table in a local folder of attach.allow is attached and followed', async
 
 test('the topics of another installation are read only if a setting names them', async () => {
   for (const root of ['own/', 'other/', 'own/nested/', 'a/b/']) await disk.put(root + journalKey(0), [])
-  const byDefault = await placesOf('s3://b/own')
+  const byDefault = (await attachmentsOf('s3://b/own')).placeOfAttached
   const others = ['s3://b/other/topics/t', 's3://b//a/b/topics/t/', 'nested/topics/t', 's3://b/own/nested/topics/t']
   for (const address of others) {
     for (const placeOf of [byDefault, await placesOf('s3://b/own', '', 's3://b/*')])

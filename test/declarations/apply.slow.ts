@@ -143,7 +143,9 @@ test('the output says what stays of an earlier file, and its advice changes that
   assert.equal((await ask(path!)).status, 200)
   await prints(apply({ schemas: reverted }), 0, /^0 applied, 1 unchanged\.\n$/)
 
-  const removed = ["GROUP:PREFIXED:it's DENY READ 10.0.0.0/8 User:CN=a b", 'TOPIC:LITERAL:pii-* DENY READ * User:*']
+  const removed = ["GROUP:PREFIXED:it's DENY READ 10.0.0.0/8 User:CN=a b", 'TOPIC:LITERAL:pii-* ALLOW READ * User:*']
+  const idle = await apply({ acls: ['TOPIC:LITERAL:pii-* DENY READ * User:*'] })
+  assert.match(`${idle.code} ${idle.error}`, /^2 .*line 2: .*would deny nothing/s)
   await prints(apply({ acls: removed }), 0, /^note: line 3: .*not as a wildcard/m)
   await prints(apply({ topics: shop.topics }), 0, /^0 applied, 1 unchanged\.\n$/)
   await prints(apply({ derived: shop.derived }), 0, /^0 applied, 1 unchanged\.\nnote: The ACL TOPIC:LITERAL:masked .*\n$/)

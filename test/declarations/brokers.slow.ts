@@ -63,15 +63,15 @@ test('a running cluster gets a masked topic and its reader, and loses the reader
   await refused(read('orders'), 403, 'TOPIC_AUTHORIZATION_FAILED')
 
   // A revocation does not wait for the other broker.
-  const generation = (user: string) => users.generationOf(user, 'SCRAM-SHA-256')
-  const [ofRoot, ofAnn] = [generation('root'), generation('ann')]
+  const keyOf = (user: string) => users.find(user, 'SCRAM-SHA-256')?.storedKey.toString('hex')
+  const [ofRoot, ofAnn] = [keyOf('root'), keyOf('ann')]
   write(1, {})
   await eventually('the revocation', () => acls.all().size === 0 && !users.has('ann'))
   await assert.rejects(read('masked'), { status: 401 })
   write(1, {}, 'root:secret\nann:other')
   await eventually('the user', () => users.has('ann'))
   await refused(read('masked', 'other'), 403, 'TOPIC_AUTHORIZATION_FAILED')
-  assert.deepEqual([generation('root') === ofRoot, generation('ann') === ofAnn], [true, false], 'only the sessions of ann have ended')
+  assert.deepEqual([keyOf('root') === ofRoot, keyOf('ann') === ofAnn], [true, false], 'only the sessions of ann have ended')
 })
 
 test('a stale copy undoes nothing, even on the coordinator, and a rollback does', async t => {
@@ -111,6 +111,7 @@ test('bad files change nothing and stop no restart, and a conflict holds up only
 
   await broker.stop()
   await assert.rejects(start(0, { acls: ['none'] }), /line 2: acls\[0\]/)
+  await assert.rejects(start(0, bad), /line 3: topics\[1\].*no list under acls.*declarations\.file/)
   broker = await start(0, { ...bad, acls })
   const { services } = broker
   await reports(broker, /declared-file failing .*line 3/)
@@ -290,7 +291,7 @@ test('running and restarted brokers enforce the same ACLs of a file with a bad t
 test('each change by a file has a line in the audit log, and what stays or is taken literally has a warning', async t => {
   const { write, start, lines } = await podsOf(t)
   const schemaOf = (...fields: string[]) => [{ subject: 's', schema: avro(...fields), compatibility: 'NONE' }]
-  const [former, next] = ['TOPIC:LITERAL:a ALLOW READ * User:ann', 'TOPIC:PREFIXED:pii-* DENY READ * User:ann']
+  const [former, next] = ['TOPIC:LITERAL:a ALLOW READ * User:ann', 'TOPIC:PREFIXED:pii-* ALLOW READ * User:ann']
   const broker = await start(0, { topics: [{ name: 'a' }], acls: [former] }, {}, 'root:secret\nann:secret\nbob:secret')
   const api = as('root', broker)
   const literals = async () => (await api.call('GET /doctor', {})).findings.filter(({ id }) => id === 'security.literal')
@@ -306,7 +307,7 @@ test('each change by a file has a line in the audit log, and what stays or is ta
       .filter(text => !text.includes('CLUSTER') && !text.endsWith('TOPIC s'))
       .toSorted(),
     [
-      'ACLs created: TOPIC:PREFIXED:pii-*: DENY READ * User:ann',
+      'ACLs created: TOPIC:PREFIXED:pii-*: ALLOW READ * User:ann',
       'ACLs deleted: TOPIC:LITERAL:a: ALLOW READ * User:ann',
       ...['ann set', 'bob deleted', 'shop set'].map(change => `SCRAM credentials changed: ${change}`),
       ...['ALTER TOPIC a', 'ALTER_CONFIGS TOPIC a', 'CREATE TOPIC a', 'CREATE TOPIC b'].map(change => `administration: ${change}`),
@@ -326,7 +327,7 @@ test('each change by a file has a line in the audit log, and what stays or is ta
   assert.match(String((await eventually('the warning', stays)).reason), /^line 2: .*version 2 remains the latest/)
 })
 
-test('the doctor names the connections of a former password, which a removal of the user ends', async t => {
+test('a new password in the file ends the connections and streams of the old one, and no others', async t => {
   const { write, start } = await podsOf(t)
   const flags = { '--listeners': 'SASL_PLAINTEXT://127.0.0.1:0', '--sasl-enabled-mechanisms': 'PLAIN' }
   const file = { topics: [{ name: 'a' }], acls: ['TOPIC:LITERAL:a ALLOW READ * User:shop'] }
@@ -337,22 +338,21 @@ test('the doctor names the connections of a former password, which a removal of 
     assert.equal((await client.send(SaslAuthenticate, 1, { authBytes: Buffer.from(`\0shop\0${password}`) })).errorCode, 0)
     return client
   }
-  const named = async () =>
-    (await as('root', broker).call('GET /doctor', {})).findings.flatMap(({ id, subject, message }) =>
-      id === 'security.password' ? `${subject}: ${message}` : [],
-    )
   const client = await signIn('leaked')
   const stream = await fetch(`${urlOf(broker)}/api/v1/topics/a/records/follow`, { headers: login('shop', 'leaked') })
-  assert.deepEqual([stream.status, await named()], [200, []])
+  assert.equal(stream.status, 200)
 
-  write(0, file, 'root:secret\nshop:new')
-  await eventually('the finding', async () => (await named()).length > 0)
-  await signIn('new')
-  assert.deepEqual(await named(), ['user shop: Broker 0 has 2 connections that authenticated with an old password, from 127.0.0.1.'])
+  write(0, file, 'root:secret\nshop:leaked\nann:secret')
+  await eventually('the other user', () => broker.services.users.has('ann'))
   await client.send(Metadata, 9, { topics: [] })
 
-  write(0, file, 'root:secret')
-  await eventually('the end of the finding', async () => (await named()).length === 0)
-  await assert.rejects(client.send(Metadata, 9, { topics: [] }))
+  write(0, file, 'root:secret\nshop:new')
+  const isClosed = () =>
+    client.send(Metadata, 9, { topics: [] }).then(
+      () => false,
+      () => true,
+    )
+  await eventually('the end of the connection', isClosed)
+  await (await signIn('new')).send(Metadata, 9, { topics: [] })
   await assert.rejects(stream.text())
 })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse as parseYaml, stringify } from 'yaml'
+import { accessRules } from '../../src/api/access/access-rules.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import { noDeclarations } from '../../src/declarations/declarations.ts'
 import { parseDeclarations } from '../../src/declarations/parse.ts'
@@ -73,7 +74,7 @@ test('merges, aliases and keys mean what they mean to the library', () => {
     assert.deepEqual(parseYamlFile(text).value, parseYaml(text, { merge: true }))
 })
 
-test('a list or a star that is taken literally gets a warning with its line, and nothing else does', () => {
+test('a list or a star that is taken literally makes a denial invalid, and gets a warning otherwise', () => {
   const warningsOf = (acl: string) => literalWarnings(parse(`# a\nacls:\n- '${acl}'`).acls)
   for (const [acl, warning] of [
     ['TOPIC:LITERAL:a DENY READ * User:b,User:c', /one user/],
@@ -83,17 +84,26 @@ test('a list or a star that is taken literally gets a warning with its line, and
     ['TOPIC:LITERAL:a DENY READ * User:svc-*', /not as a wildcard/],
     ['TOPIC:PREFIXED:pii-* DENY READ * User:b', /not as a wildcard/],
     ['TOPIC:PREFIXED:* DENY READ * User:b', /not as a wildcard/],
-    ['GROUP:LITERAL:shop-* ALLOW READ * User:b', /not as a wildcard/],
+    ['GROUP:LITERAL:shop-* DENY READ * User:b', /not as a wildcard/],
     ['TOPIC:LITERAL:a,b DENY READ * User:b', /not a valid topic name/],
-  ] as const)
-    assert.match(warningsOf(acl).join(), new RegExp(`^line 3: .*${warning.source}`))
+  ] as const) {
+    assert.match(warningsOf(acl.replace('DENY', 'ALLOW')).join(), new RegExp(`^line 3: .*${warning.source}`))
+    assert.match(parse(`# a\nacls:\n- '${acl}'`).problem, new RegExp(`^line 3: .*would deny nothing: .*${warning.source}`))
+  }
   for (const acl of [
     'TOPIC:LITERAL:* ALLOW READ * User:*',
     'TOPIC:PREFIXED:pii-a.b_ DENY READ 10.0.0.0/8 User:CN=*.example.org,O=Shop, Inc',
+    'TOPIC:LITERAL:@erase:people DENY DELETE * User:ann',
+    'TOPIC:PREFIXED:shop/ DENY DESCRIBE * User:ann',
     'GROUP:LITERAL:a b,c ALLOW READ * User:Ann Lee',
     'CLUSTER:LITERAL:kafka-cluster ALLOW DESCRIBE * User:ann@example.org',
   ])
     assert.deepEqual(warningsOf(acl), [], acl)
+})
+
+test('every operation that a request needs can be denied', () => {
+  for (const { type, operation } of Object.values(accessRules).flatMap(({ needs }) => needs))
+    assert.equal(parse(`acls: ['${type}:LITERAL:kafka-cluster DENY ${operation} * User:ann']`).problem, undefined)
 })
 
 test('a problem names its line', () => {

@@ -114,7 +114,7 @@ test('security: open ports, idle settings and certificates', async () => {
   assert.deepEqual(found({}), [])
   assert.deepEqual(found({ '--listen': '10.0.0.1:9092' }), ['security.authentication', 'security.encryption'])
   assert.deepEqual(found({ '--http': '10.0.0.1:9644', '--http-api': 'write' }), ['security.http'])
-  assert.deepEqual(found({ '--super-users': 'User:a' }), ['security.settings'])
+  assert.deepEqual(found({ '--ssl-truststore-location': 'ca.pem' }), ['security.settings'])
   const { cert, key } = await (
     await createAuthority()
   ).issue([{ shortName: 'CN', value: 'a' }], { notAfter: new Date(Date.now() + 86_400_000) })

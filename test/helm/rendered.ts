@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { parseAllDocuments } from 'yaml'
-import { loadConfig } from '../../src/config/load.ts'
+import { forStart, loadConfig } from '../../src/config/load.ts'
 import type { Config } from '../../src/config/settings.ts'
 import type { Declarations } from '../../src/declarations/declarations.ts'
 import { parseDeclarations } from '../../src/declarations/parse.ts'
@@ -151,7 +151,7 @@ export class Rendered {
 
   configOf(index: number, namespace?: string): Config {
     const environment = this.environmentOf(index, namespace)
-    return loadConfig({ flags: { '--config': 'bayou.yaml' }, environment, readFile: () => this.settingsFile }).config
+    return forStart(loadConfig({ flags: { '--config': 'bayou.yaml' }, environment, readFile: () => this.settingsFile })).config
   }
 
   /** The variables of a pod, without those from Secrets. Pod n is in zone `zone-n`, on a node with the address 10.0.0.n. */

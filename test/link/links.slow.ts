@@ -23,7 +23,11 @@ describe('a link to another Bayou', { concurrency: 5 }, () => {
     await fails(create('a b'), 1, /"a b" is no address/)
     await fails(create(target.address), 1, /is this cluster itself/)
     await fails(create(`127.0.0.1:${sources.brokers[0]!.addresses.http!.port}`), 1, /Check that this is a Kafka port/)
-    await fails(create(source.address, '--command-config', 'absent.properties'), 1, /the broker has no file .*absent.properties/)
+    await fails(
+      create(source.address, '--command-config', 'absent.properties'),
+      1,
+      /may not read absent.properties, because link.config.dir is not set/,
+    )
     await fails(create(source.address, '--command-config', '../client.properties'), 2, /put it in their link.config.dir/)
     await fails(create(source.address, '--groups', '*'), 2, /\* is not a valid regular expression/)
     await fails(target.run('link create bad --topics x'), 2, /requires --bootstrap, and either --topics/)

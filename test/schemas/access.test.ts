@@ -19,7 +19,7 @@ test('pages of other origins and forms are refused, and a proxied client only re
 })
 
 test('if all Kafka listeners authenticate and the HTTP port does not, the registry is closed', async () => {
-  const flags = { '--listeners': 'SASL_PLAINTEXT://127.0.0.1:0', '--sasl-users': 'admin:admin-secret' }
+  const flags = { '--listeners': 'SASL_PLAINTEXT://127.0.0.1:0', '--sasl-users': 'admin:admin-secret', '--http-auth': 'none' }
   const client = new RestClient(await start(flags))
   await client.refused(40301, 'GET /subjects', undefined, /require authentication/)
   await client.refused(40301, 'GET /schemas/ids/1')

@@ -19,6 +19,7 @@ import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-grou
 import { alterTopic, createTopic, exists, isError, metadata } from '../api/support.ts'
 import { eventually, removeStore } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
+import { createAuthority } from '../support/certificates.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { PASSWORD, createAcls, logIn, startGuardedBroker } from './support.ts'
 
@@ -45,13 +46,17 @@ describe('a hostile user', () => {
   let admin: RawClient
   let mallory: RawClient
   before(async () => {
+    const { cert, key } = await (await createAuthority()).issue([{ shortName: 'CN', value: 'broker' }])
     const env = {
+      BAYOU_LISTENERS: 'SASL_PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0',
+      BAYOU_HTTP_METRICS_PUBLIC: 'true',
       BAYOU_ACLS: 'TOPIC:LITERAL:configured ALLOW READ * User:mallory',
+      BAYOU_HTTP_AUTH: 'bearer',
       BAYOU_HTTP_TOKEN: `${PASSWORD}-token`,
       BAYOU_SSL_KEY_PASSWORD: PASSWORD,
-      BAYOU_SSL_KEYSTORE_KEY: PASSWORD,
+      BAYOU_SSL_KEYSTORE_KEY: `${PASSWORD}\n${key}`,
       // Many PEM files have the key beside the chain.
-      BAYOU_SSL_KEYSTORE_CERTIFICATE_CHAIN: PASSWORD,
+      BAYOU_SSL_KEYSTORE_CERTIFICATE_CHAIN: `${PASSWORD}\n${cert}`,
       BAYOU_LISTENER_NAME: JSON.stringify({ 'sasl_plaintext.ssl.key.password': PASSWORD }),
     }
     broker = await startGuardedBroker(['mallory'], { store: 'memory:', args: ['--log-level=debug'], env })

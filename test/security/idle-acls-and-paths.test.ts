@@ -4,31 +4,47 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { apiAt, login } from '../admin/support.ts'
+import { CreateAcls } from '../../protocol/messages/30-create-acls.ts'
+import { operations, patternTypes, permissions, resourceTypes } from '../../src/security/acls.ts'
+import { apiAt, login, refused } from '../admin/support.ts'
 import { useEmbeddedBroker } from '../api/embedded.ts'
 import { eventually } from '../support/broker.ts'
+import { RawClient } from '../support/raw-client.ts'
 
 const lake = mkdtempSync(join(tmpdir(), 'bayou-lake-'))
 after(() => rmSync(lake, { recursive: true }))
 const subject = useEmbeddedBroker([
-  ...'--http-auth basic --sasl-users admin:admin-secret,viewer:viewer-secret,reader:reader-secret --super-users User:admin'.split(' '),
+  ...'--http-auth basic --sasl-users admin:admin-secret,viewer:viewer-secret,reader:reader-secret --super-users User:admin;User:ANONYMOUS'.split(
+    ' ',
+  ),
   '--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   `--attach-allow=${lake}`,
 ])
 const apiOf = user => apiAt(subject.broker.http, login(user, `${user}-secret`))
 
-test('the log and the doctor name each ACL that matches nobody, and no other', async () => {
+test('the HTTP API refuses a denial that matches nothing; the log and the doctor name those of Kafka’s API, and no other', async t => {
   const admin = apiOf('admin')
   const acl = { principal: 'User:a:b', permission: 'DENY', operation: 'READ', resourceType: 'TOPIC', resourceName: 'salaries' }
-  const logged = () => subject.broker.log.filter(({ msg }) => msg.startsWith('ACLs have no effect')).flatMap(({ acls }) => acls)
+  const logged = () => subject.broker.log.filter(({ msg }) => msg.startsWith('ACLs have no effect:')).flatMap(({ acls }) => acls)
   const findings = async () => (await admin.call('GET /doctor', {})).findings.filter(({ id }) => id === 'security.idle-acls')
   await admin.call('POST /acls', { acls: [acl, { ...acl, host: '10.0.0.0/8' }] })
   assert.deepEqual([await findings(), logged()], [[], []])
 
   const principals = ['Group:x', 'user:alice', 'system:serviceaccount:shop:reports', 'Broker:peer', 'Role:a', 'Role:b']
-  const idle = [...principals.map(principal => ({ ...acl, principal, host: '*' })), { ...acl, host: 'app.example.com' }]
-  const texts = idle.map(({ host, principal }) => `TOPIC:LITERAL:salaries DENY READ ${host} ${principal}`)
-  await admin.call('POST /acls', { acls: idle })
+  const idle = [
+    ...principals.map(principal => ({ principal })),
+    { host: 'app.example.com' },
+    { resourceName: 'pii-*' },
+    { principal: 'User:b,User:c' },
+    { principal: 'User:b ' },
+    { resourceType: 'CLUSTER', resourceName: 'kafka-cluster' },
+  ].map(changed => ({ ...acl, host: '*', ...changed }))
+  const texts = idle.map(one => `${one.resourceType}:LITERAL:${one.resourceName} DENY READ ${one.host} ${one.principal}`)
+  for (const one of idle) await refused(admin.call('POST /acls', { acls: [acl, one] }), 400, 'INVALID_INPUT', /would deny nothing/)
+  const client = await RawClient.connect(subject.broker.address)
+  t.after(() => client.close())
+  const codes = { resourcePatternType: patternTypes.LITERAL, operation: operations.READ, permissionType: permissions.DENY }
+  await client.send(CreateAcls, 3, { creations: idle.map(one => ({ ...one, ...codes, resourceType: resourceTypes[one.resourceType] })) })
   await eventually('the warnings', () => logged().length === texts.length)
   assert.deepEqual(logged(), texts)
   const messages = (await findings()).map(({ message }) => message).join()

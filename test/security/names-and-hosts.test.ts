@@ -62,14 +62,12 @@ test('a malformed network is refused', () => {
 test('ACLs without an effect are named at the start', () => {
   const { log, lines } = recordingLogger()
   const acls = aclsOf('DENY ALL *', 'DENY ALL 10.0.0.0/8', 'DENY ALL app.example.com')
-  warnOfIdleAcls(new Map(), false, log)
-  warnOfIdleAcls(acls, false, log)
-  warnOfIdleAcls(acls, true, log)
+  warnOfIdleAcls(new Map(), log)
+  warnOfIdleAcls(acls, log)
   assert.deepEqual(
-    lines.map(({ fields }) => fields.count),
-    [3, 1],
+    lines.map(({ fields }) => fields),
+    [{ count: 1, acls: ['TOPIC:LITERAL:t DENY ALL app.example.com User:*'] }],
   )
-  assert.deepEqual(lines[1].fields.acls, ['TOPIC:LITERAL:t DENY ALL app.example.com User:*'])
 })
 
 const hex = (text: string): Buffer => Buffer.from(text, 'hex')

@@ -68,22 +68,30 @@ async function cluster(t) {
   }
 }
 
-test('a deletion ends connections even if the user is made again at once; a new password does not', async t => {
-  const { journal, set, catchUp, logIn } = await cluster(t)
-  // As earlier releases wrote it.
-  const configs = { [mechanism]: formatCredential(await credentialOf(mechanism, 'first')) }
+const revoked = 'the user was deleted or has another password'
+
+test('a new password ends connections, and so does a deletion even if the user is made again at once', async t => {
+  const { journal, users, set, catchUp, logIn } = await cluster(t)
+  // As 0.10.0 wrote it.
+  const configs = { [mechanism]: formatCredential(await credentialOf(mechanism, 'first')), [`${mechanism}.since`]: '1' }
   await journal.append(() => [{ type: 'resource-configs-set', resource: 'user', name: 'shop', configs }])
-  for (let round = 0; round < 2; round++) {
-    await catchUp()
-    const session = await logIn('first')
-    await set('second')
-    await catchUp()
-    assert.equal(session.problem(0), null)
-    await set(null)
-    await set('first')
-    await catchUp()
-    assert.equal(session.problem(0), 'the user was deleted')
-  }
+  await catchUp()
+  const first = await logIn('first')
+  await set('unrelated', 'SCRAM-SHA-256')
+  await set(null, 'SCRAM-SHA-256')
+  await catchUp()
+  assert.equal(first.problem(0), null)
+  await set('second')
+  await catchUp()
+  const second = await logIn('second')
+  assert.deepEqual([first.problem(0), second.problem(0)], [revoked, null])
+  await set(null)
+  await set('second')
+  await catchUp()
+  assert.equal(second.problem(0), revoked)
+  await set(null)
+  await catchUp()
+  assert.deepEqual(users.all(), [])
 })
 
 test('a deleted credential ends its connections although the user has another one', async t => {
@@ -94,7 +102,7 @@ test('a deleted credential ends its connections although the user has another on
   const session = await logIn('leaked')
   await set(null)
   await catchUp()
-  assert.equal(session.problem(0), 'the user was deleted')
+  assert.equal(session.problem(0), revoked)
   await set(null, 'SCRAM-SHA-256')
   await catchUp()
   assert.deepEqual(users.all(), [])
@@ -103,7 +111,7 @@ test('a deleted credential ends its connections although the user has another on
 test('an authentication that began before the password changed fails', async () => {
   let credential = await credentialOf(mechanism, 'leaked')
   const next = await credentialOf(mechanism, 'new')
-  const step = new PlainExchange({ find: () => credential, decoy: () => next, generationOf: () => '' }).step(Buffer.from('\0shop\0leaked'))
+  const step = new PlainExchange({ find: () => credential, decoy: () => next }).step(Buffer.from('\0shop\0leaked'))
   credential = next
   assert.equal((await step).kind, 'failed')
 })

@@ -9,10 +9,21 @@ import { tableAddress } from '../../storage/attached/table-address.ts'
 for (const scheme of ['gs', 'az']) {
   const store = `${scheme}://lake/bayou`
 
-  test(`${scheme}: tables in the bucket can be attached, and others only where that is allowed`, () => {
+  test(`${scheme}: tables in the store can be attached, and others only where that is allowed`, () => {
     assert.deepEqual(tableAddress(`${store}/t`, store, [], []), { kind: 'own', location: 't' })
-    assert.deepEqual(tableAddress(`${scheme}://lake/a/t`, store, [], []), { kind: 'other', store: `${scheme}://lake`, location: 'a/t' })
-    for (const address of ['s3://lake/a/t', `${scheme}://other/t`, `${scheme}://lake`, `${scheme}://lake/../other/t`])
+    assert.deepEqual(tableAddress(`${scheme}://lake/a/t`, store, [], [], true), {
+      kind: 'other',
+      store: `${scheme}://lake`,
+      location: 'a/t',
+    })
+    for (const address of [
+      's3://lake/a/t',
+      `${scheme}://lake/a/t`,
+      `${store}-other/t`,
+      `${scheme}://other/t`,
+      `${scheme}://lake`,
+      `${scheme}://lake/../other/t`,
+    ])
       assert.equal(tableAddress(address, store, [], []).kind, 'refused', address)
     assert.equal(tableAddress(`${scheme}://other/t`, '/data', [`${scheme}://other`], []).kind, 'other')
   })

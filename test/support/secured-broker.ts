@@ -76,7 +76,10 @@ export async function startSecuredBroker(args: readonly string[] = [], store = '
   const jwks = JSON.stringify({ keys: [await exportJWK(publicKey)] })
   const issuer = createServer((_request, response) => response.end(jwks)).unref()
   await once(issuer.listen(0, '127.0.0.1'), 'listening')
-  const token = await new SignJWT({ sub: 'alice' }).setProtectedHeader({ alg: 'ES256' }).setExpirationTime('1 hour').sign(privateKey)
+  const token = await new SignJWT({ sub: 'alice', aud: 'kafka' })
+    .setProtectedHeader({ alg: 'ES256' })
+    .setExpirationTime('1 hour')
+    .sign(privateKey)
   const acls = combinations.flatMap(way => ['TOPIC', 'GROUP'].map(type => `${type}:PREFIXED:${nameOf(way)} ALLOW ALL * User:${way.user}`))
   const listeners = Object.entries(protocols)
   const settings = {
@@ -86,12 +89,15 @@ export async function startSecuredBroker(args: readonly string[] = [], store = '
     'listener.name.mutual_sasl.ssl.client.auth': 'required',
     'listener.name.unsigned_sasl_plaintext.sasl.oauthbearer.unsecured.tokens.enable': true,
     'listener.name.unsigned_sasl_ssl.sasl.oauthbearer.unsecured.tokens.enable': true,
+    'listener.name.unsigned_sasl_plaintext.sasl.oauthbearer.expected.audience': '',
+    'listener.name.unsigned_sasl_ssl.sasl.oauthbearer.expected.audience': '',
     'ssl.keystore.certificate.chain': server.cert,
     'ssl.keystore.key': server.key,
     'ssl.truststore.location': ca,
     'sasl.enabled.mechanisms': saslMechanisms.join(','),
     'sasl.users': `alice:${password}`,
     'sasl.oauthbearer.jwks.endpoint.url': `http://127.0.0.1:${(issuer.address() as AddressInfo).port}/jwks`,
+    'sasl.oauthbearer.expected.audience': 'kafka',
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     acls: acls.join(';'),
     'group.initial.rebalance.delay.ms': 0,

@@ -1,12 +1,13 @@
 /** The operations that resources have, for the bit fields of KIP-430: bit n stands for AclOperation n. */
-import { operations } from '../../security/acls.ts'
+import { operations, operationsOn } from '../../security/acls.ts'
 import type { Operation } from '../../security/acls.ts'
 
 export const operationsOf = {
-  topic: ['READ', 'WRITE', 'CREATE', 'DELETE', 'ALTER', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
-  group: ['READ', 'DELETE', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
-  cluster: ['CREATE', 'ALTER', 'DESCRIBE', 'CLUSTER_ACTION', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'IDEMPOTENT_WRITE'],
-} as const satisfies Record<string, readonly Operation[]>
+  topic: operationsOn.TOPIC,
+  group: operationsOn.GROUP,
+  // Kafka does not report DELETE on the cluster, although DeleteTopics honours it.
+  cluster: operationsOn.CLUSTER.filter(operation => operation !== 'DELETE'),
+} as const
 
 /** What clients are told without an authorizer: everything is allowed. */
 export const allOperations = {

@@ -23,10 +23,8 @@ export interface Identity {
   readonly isMonitor?: true
   /** Set if the client has a token that the Kafka port accepts. */
   readonly isOAuth?: true
-  /** Whether the user was deleted since, or the token has expired. The gate then closes its open requests. */
+  /** Whether the user was deleted or has another password, or the token has expired. The gate then closes its open requests. */
   isRevoked(): boolean
-  /** Whether the user has another password by now. */
-  readonly isOutdated?: (() => boolean) | undefined
   /** Issues a token for the Iceberg catalog (see `issueToken`). Only users with a password have this function. */
   readonly newToken?: () => string | null
 }
@@ -76,7 +74,6 @@ interface Login {
   /** The user's stored keys at the time of the check. */
   readonly keys: string
   readonly isRevoked: () => boolean
-  readonly isOutdated?: (() => boolean) | undefined
 }
 
 const refused: Refusal = { reason: 'authentication is required' }
@@ -157,6 +154,10 @@ function checkOf({ config, accounts, clock }: AuthenticationParts): Check {
   switch (config['http.auth']) {
     case 'none':
       return async () => everybody
+    case 'auto':
+      if (config['authorizer.class.name'] === '') return async () => everybody
+      // The ACLs decide what such a client sees, and they are not known while the broker starts.
+      return async () => (accounts() === null ? 'busy' : nobody)
     case 'bearer': {
       const expected = digest(config['http.token'])
       return async authorization => {
@@ -175,10 +176,9 @@ function basicCheck(accounts: () => Accounts | null, clock: Clock): Check {
   /** Remembered logins, by a keyed hash of name and password. */
   const logins = new Map<string, Login>()
   const secret = randomBytes(32)
-  const identityOf = ({ user, isRevoked, isOutdated }: Omit<Login, 'keys'>, { users }: Accounts): Identity => ({
+  const identityOf = ({ user, isRevoked }: Omit<Login, 'keys'>, { users }: Accounts): Identity => ({
     principal: { type: 'User', name: user },
     isRevoked,
-    isOutdated,
     newToken: () => issueToken(user, users, clock.now()),
   })
   return async (authorization, address, isCatalog) => {
@@ -211,7 +211,7 @@ function basicCheck(accounts: () => Accounts | null, clock: Clock): Check {
       const step = await new PlainExchange(known.users).step(token)
       if (step.kind !== 'authenticated') return refused
       isRight = true
-      const right = { user: step.user, keys, isRevoked: step.isRevoked ?? (() => false), isOutdated: step.isOutdated }
+      const right = { user: step.user, keys, isRevoked: step.isRevoked ?? (() => false) }
       if (logins.size < loginsMax) {
         if (!logins.has(id)) clock.schedule(rememberMs, () => logins.delete(id))
         logins.set(id, right)

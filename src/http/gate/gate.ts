@@ -6,11 +6,11 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../../storage/env.ts'
+import { httpClosedText, isHttpClosed } from '../../config/http-access.ts'
 import type { Config } from '../../config/settings.ts'
 import { RateLimiter } from '../../logging/logging.ts'
 import type { Logger } from '../../logging/logging.ts'
 import { principalText } from '../../security/principal.ts'
-import type { SignedIn } from '../../security/principal.ts'
 import { ApiError } from '../api/contract/api-error.ts'
 import { readBody } from '../json-body.ts'
 import { nobody } from './authentication.ts'
@@ -69,6 +69,7 @@ export class Gate {
   readonly #scheduler: FairScheduler
   readonly #logLimiter: RateLimiter
   readonly #isOwnName: { readonly port: HostCheck; readonly api: HostCheck }
+  readonly #isClosed: boolean
   readonly #permissions: Readonly<Record<ClientKind, Permission>>
 
   constructor(parts: GateParts) {
@@ -78,6 +79,7 @@ export class Gate {
     this.#scheduler = new FairScheduler(clock)
     this.#logLimiter = new RateLimiter(clock)
     this.#isOwnName = { port: hostCheck(config), api: apiHostCheck(config) }
+    this.#isClosed = isHttpClosed(config)
     this.#permissions = {
       direct: permissionOf(config, 'direct'),
       proxied: permissionOf(config, 'proxied'),
@@ -191,6 +193,7 @@ export class Gate {
   }
 
   async #authenticate(headers: IncomingHttpHeaders, address: string, dialect: Dialect): Promise<Identity> {
+    if (this.#isClosed) throw new ApiError(403, 'API_NOT_ALLOWED', httpClosedText)
     const identity = await this.#parts.authentication.identify({ headers, address, isCatalog: dialect === catalogDialect })
     if (identity === 'busy') throw new ApiError(503, 'NOT_READY', 'authentication is temporarily unavailable')
     if ('reason' in identity) throw new ApiError(401, 'AUTHENTICATION_NEEDED', identity.reason)
@@ -214,10 +217,6 @@ export class Gate {
       throw new ApiError(415, 'NOT_JSON', 'the body must be JSON', 'Send the header Content-Type: application/json.')
   }
 
-  formerLogins(): SignedIn[] {
-    return this.#holdings.formerLogins()
-  }
-
   #assertExposed({ key, rule: { exposes } }: Route, caller: Caller, dialect: Dialect): void {
     const { allows, hint } = caller.permission
     if (caller.isAllowed(exposes)) return
@@ -236,7 +235,6 @@ export class Gate {
     return this.#holdings.open(holder, bodyBytes, {
       signal,
       isRevoked: () => caller.identity.isRevoked(),
-      formerLogin: () => (caller.identity.isOutdated?.() === true ? { user: caller.principal.name, address: caller.address } : null),
       close: reason => {
         // Unlike a normal close, a reset frees what the kernel has buffered for a client that does not read.
         this.connections.reset(socket)

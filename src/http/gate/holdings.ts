@@ -4,7 +4,6 @@
  * refused, and its responses that are not being read are closed.
  */
 import type { Clock, Timer } from '../../../storage/env.ts'
-import type { SignedIn } from '../../security/principal.ts'
 import { ApiError } from '../api/contract/api-error.ts'
 
 const MIB = 1024 * 1024
@@ -20,7 +19,7 @@ export const UNREAD_MS = 60_000
 /** The time after which an unread response is closed while memory is short. It also applies to streams. */
 export const UNREAD_WHEN_SHORT_MS = 5000
 export const WAIT_MS = 30_000
-/** Requests of a revoked identity are closed only at this age, so that a request that deletes its own user still gets its response. */
+/** Requests of a revoked identity are closed only at this age, so that a request that changes its own user still gets its response. */
 const REVOKED_AFTER_MS = 3000
 const SWEEP_MS = 1000
 
@@ -36,8 +35,6 @@ export interface OpenRequest {
   /** Closes its connection. */
   close(reason: 'unread' | 'revoked'): void
   isRevoked(): boolean
-  /** Returns its client if that has signed in with a password that the user no longer has. */
-  formerLogin?(): SignedIn | null
 }
 
 /** Bytes that count until they are released or the request ends. */
@@ -92,10 +89,6 @@ export class Holdings {
 
   get usedBytes(): number {
     return this.#usedBytes
-  }
-
-  formerLogins(): SignedIn[] {
-    return [...this.#entries].flatMap(({ request }) => request.formerLogin?.() ?? [])
   }
 
   /** Admits a request with a body of `bodyBytes`. Throws ApiError if its holder may not take more memory. */

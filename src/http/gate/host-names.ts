@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { isIP } from 'node:net'
 import { isLoopback } from '../../config/addresses.ts'
+import { httpAuthOf } from '../../config/http-access.ts'
 import { listenersOf } from '../../config/listeners.ts'
 import type { Config } from '../../config/settings.ts'
 
@@ -22,7 +23,7 @@ export function hostCheck(config: Config): HostCheck {
  * nothing, because browsers keep credentials per host name.
  */
 export function apiHostCheck(config: Config): HostCheck {
-  return config['http.auth'] === 'none' ? ownNames(config) : hostCheck(config)
+  return httpAuthOf(config) === 'none' ? ownNames(config) : hostCheck(config)
 }
 
 function ownNames(config: Config): HostCheck {

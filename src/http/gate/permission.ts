@@ -1,6 +1,7 @@
 /** Decides by `http.api` which routes a caller may use at all. ACLs then decide within a route. */
 import { isLoopback } from '../../config/addresses.ts'
-import { listenersOf, settingsOf } from '../../config/listeners.ts'
+import { httpAuthOf } from '../../config/http-access.ts'
+import { authenticates, listenersOf } from '../../config/listeners.ts'
 import type { Config } from '../../config/settings.ts'
 import type { Exposure } from '../api/contract/route.ts'
 
@@ -44,7 +45,7 @@ function openingOf(config: Config, kind: ClientKind): Opening {
       hint: 'All Kafka listeners require authentication. Set http.api to read or write to grant that access to clients that use http.token.',
     }
   }
-  if (config['http.auth'] !== 'none') return everything
+  if (httpAuthOf(config) !== 'none') return everything
   const reason = whyClosed(config, kind === 'proxied')
   if (reason === null) return everything
   return { exposures: ['view'], hint: `${reason}. Set http.auth, or set http.api to read or write to allow access without authentication.` }
@@ -62,8 +63,5 @@ function whyClosed(config: Config, isProxied: boolean): string | null {
 
 /** Whether a Kafka listener admits clients without authentication. */
 function hasOpenListener(config: Config): boolean {
-  return listenersOf(config).some(
-    listener =>
-      listener.protocol === 'PLAINTEXT' || (listener.protocol === 'SSL' && settingsOf(listener, config)['ssl.client.auth'] !== 'required'),
-  )
+  return listenersOf(config).some(listener => !authenticates(listener, config))
 }

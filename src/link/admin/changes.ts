@@ -10,6 +10,7 @@ import { invalidPattern } from '../patterns.ts'
 import { registryOf, requireRegistry } from '../schemas/registry-check.ts'
 import type { SourceSettings } from '../source/source.ts'
 import { withApplications } from './applications.ts'
+import { requireConfigDir } from './config-dir.ts'
 import { change, linkNamed, topicsNamed, withSource } from './context.ts'
 import type { AdminContext } from './context.ts'
 import { endsAtSource, promote } from './promotion.ts'
@@ -154,6 +155,7 @@ export function checkPatterns({
  * Lets every broker connect with these settings, and returns the cluster id that they find. Throws ApiError if one fails or they disagree.
  */
 export async function clusterAt(context: AdminContext, settings: SourceSettings): Promise<string> {
+  requireConfigDir(context.config, settings.commandConfig)
   const ids = new Set<string>()
   for (const { brokerId, probe } of await context.probe(settings)) {
     if (probe === null)

@@ -1,6 +1,7 @@
 /** Decides which registry a link copies, and whether it can. */
 import type { JournalState } from '../../../storage/journal/state.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
+import { requireConfigDir } from '../admin/config-dir.ts'
 import type { AdminContext } from '../admin/context.ts'
 import { fromProperties } from '../source/properties-file.ts'
 import { SourceError } from '../source/source-error.ts'
@@ -24,6 +25,7 @@ export function registryOf(
   input: Partial<Record<keyof RegistrySettings, string | undefined>>,
 ): RegistrySettings | null {
   const { commandConfig } = input
+  requireConfigDir(config, commandConfig)
   try {
     const schemaRegistry =
       input.schemaRegistry ??

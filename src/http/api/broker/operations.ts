@@ -6,6 +6,7 @@ import { operationsOf } from '../../../api/access/authorized-operations.ts'
 import { failure } from '../../../calls/calls.ts'
 import { whyNotPublished } from '../../../topics/published-topics.ts'
 import { ignoredRetention } from '../../../topics/topics.ts'
+import { httpAuthOf } from '../../../config/http-access.ts'
 import { packageVersion } from '../../../config/package-version.ts'
 import { principalText } from '../../../security/principal.ts'
 import { onCluster } from '../../gate/caller.ts'
@@ -92,7 +93,7 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
     const { exposures, hint } = caller.permission
     return {
       principal: principalText(caller.principal),
-      authentication: caller.identity.isOAuth ? 'oauth' : broker.config['http.auth'],
+      authentication: caller.identity.isOAuth ? 'oauth' : httpAuthOf(broker.config),
       hasAuthorizer: caller.hasAcls,
       mayReadRecords: exposures.includes('records'),
       mayChange: exposures.includes('change'),

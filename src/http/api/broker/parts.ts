@@ -13,7 +13,6 @@ import { RecentStoreCheck } from '../../../doctor/recent-store-check.ts'
 import type { GroupLags } from '../../../lag/group-lags.ts'
 import type { RecordTimes } from '../../../lag/record-times.ts'
 import { FairSlots } from '../../../quotas/fair-slots.ts'
-import type { SignedIn } from '../../../security/principal.ts'
 import type { Dispatcher } from '../../../server/dispatch.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
 import { SqlRunner } from '../../../sql/runner.ts'
@@ -47,8 +46,6 @@ export interface BrokerParts {
   readonly declarationsDigest: () => string
   /** By setting: warnings of users and ACLs that are taken literally, but were probably meant otherwise. */
   readonly literals: () => Record<string, readonly string[]>
-  /** The connections that have signed in with a password that their user no longer has. */
-  readonly formerLogins: () => SignedIn[]
   /** Null without `backup.target`. */
   readonly scheduledBackups: Pick<ScheduledBackups, 'last'> | null
   /** Unix milliseconds. */

@@ -9,11 +9,12 @@ import { DescribeUserScramCredentials } from '../../../../protocol/messages/50-d
 import { AlterUserScramCredentials } from '../../../../protocol/messages/51-alter-user-scram-credentials.ts'
 import { mechanismCodes, mechanismOf } from '../../../api/access/scram-mechanisms.ts'
 import { check } from '../../../calls/calls.ts'
+import { idleDenial } from '../../../security/acl-warnings.ts'
 import { nameOf, operations, patternTypes, permissions, resourceTypes } from '../../../security/acls.ts'
 import { saltFrom, saltPassword, scramIterations, scramMechanisms } from '../../../security/scram.ts'
 import type { ScramMechanism } from '../../../security/scram.ts'
 import type { AclBinding, QuotaEntity, securityRoutes } from '../contract/security.ts'
-import { compareText } from './calls.ts'
+import { compareText, invalid } from './calls.ts'
 import type { Context, Operations } from './calls.ts'
 
 /** The code that matches any value in an ACL filter. */
@@ -61,6 +62,10 @@ export const securityOperations: Operations<keyof typeof securityRoutes> = {
   },
 
   async 'POST /acls'({ acls }, { kafka }) {
+    for (const { resourceType: type, patternType: pattern, resourceName: name, ...entry } of acls) {
+      const idle = idleDenial({ type, pattern, name, ...entry })
+      if (idle !== null) throw invalid(idle)
+    }
     const creations = acls.map(codesOf).map(codes => ({ ...codes, resourcePatternType: codes.patternType }))
     const { results } = await kafka.send(CreateAcls, 3, { creations })
     for (const [index, result] of results.entries()) check(result, `ACL ${index + 1} of ${acls.length}`)

@@ -1,0 +1,64 @@
+/** Finds security that a cluster had, and that a start would turn off only because a setting is absent. */
+import type { IncarnationRecord } from '../../storage/journal/cluster-state.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
+import { authenticates, listenersOf } from '../config/listeners.ts'
+import type { ConfigProblem, LoadedConfig } from '../config/load.ts'
+import type { Config, SettingName } from '../config/settings.ts'
+import { countOfAcls } from './acl-store.ts'
+
+interface Protection {
+  readonly setting: SettingName
+  readonly isInForce: (config: Config) => boolean
+  /** Whether the absence of the setting opens something. Default: whenever it is not in force. */
+  readonly isLacking?: (config: Config) => boolean
+  readonly loss: string
+  /** The value that turns it off on purpose. */
+  readonly off: string
+}
+
+const hasSslListener = (config: Config, requiresCertificates: boolean): boolean =>
+  listenersOf(config).some(listener => listener.protocol === 'SSL' && authenticates(listener, config) === requiresCertificates)
+
+const protections: readonly Protection[] = [
+  {
+    setting: 'listeners',
+    isInForce: config => listenersOf(config).some(listener => authenticates(listener, config)),
+    loss: 'clients had to authenticate at the last start of this cluster, and would no longer have to',
+    off: 'PLAINTEXT://host:port',
+  },
+  {
+    setting: 'ssl.client.auth',
+    isInForce: config => hasSslListener(config, true),
+    isLacking: config => !hasSslListener(config, true) && hasSslListener(config, false),
+    loss: 'clients needed a certificate at the last start of this cluster, and would no longer need one',
+    off: 'none',
+  },
+  {
+    setting: 'authorizer.class.name',
+    isInForce: config => config['authorizer.class.name'] !== '',
+    loss: 'this cluster has ACLs or last ran with an authorizer, and all clients could do everything',
+    off: `an empty string (--authorizer-class-name '')`,
+  },
+]
+
+/** A field for the `host` of this broker's incarnation, which names the settings that protect it. */
+export function securityMark(config: Config): IncarnationRecord['host'] {
+  const secured = protections.flatMap(({ setting, isInForce }) => (isInForce(config) ? [setting] : []))
+  return secured.length === 0 ? {} : { secured: secured.join(',') }
+}
+
+/** `state` is from before this broker has joined. */
+export function absentSecurity(state: JournalState, { config, origins }: Pick<LoadedConfig, 'config' | 'origins'>): ConfigProblem[] {
+  const last = [...state.incarnations.values()].findLast(({ host }) => host['backup'] === undefined)
+  const had = new Set(last?.host['secured']?.split(','))
+  // Releases up to 0.10.0 recorded only the names of their listeners.
+  if (last?.endpoints.some(({ name }) => /^SASL_(SSL|PLAINTEXT)$/.test(name)) === true) had.add('listeners')
+  if (countOfAcls(state) > 0) had.add('authorizer.class.name')
+  return protections
+    .filter(({ setting }) => had.has(setting) && (origins[setting] ?? 'default') === 'default')
+    .filter(({ isInForce, isLacking }) => isLacking?.(config) ?? !isInForce(config))
+    .map(({ setting, loss, off }) => ({
+      setting,
+      message: `${setting} is not set, but ${loss}. Set it again, or set it to ${off} if that is intended`,
+    }))
+}

@@ -1,0 +1,120 @@
+/** A restart that would turn security off is refused, `bayou config` says so before, and the HTTP port shows no more than the Kafka port. */
+import assert from 'node:assert/strict'
+import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { TestContext } from 'node:test'
+import { runCli } from '../../src/cli/program.ts'
+import { isHttpClosed } from '../../src/config/http-access.ts'
+import { loadConfig } from '../../src/config/load.ts'
+import { absentSecurity, securityMark } from '../../src/metadata/absent-security.ts'
+import { batchOf, createTopic, produceOk } from '../api/support.ts'
+import { newFolder } from '../declarations/support.ts'
+import { startEmbeddedBroker } from '../support/embedded-broker.ts'
+import { RawClient } from '../support/raw-client.ts'
+import { PASSWORD, createAcls, logIn } from './support.ts'
+
+const authorizer = '--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+const sasl = ['--listeners=SASL_PLAINTEXT://127.0.0.1:0', '--sasl-enabled-mechanisms=PLAIN', `--sasl-users=admin:${PASSWORD}`]
+const secured = [...sasl, authorizer, '--super-users=User:admin']
+
+/** Returns the exit code and the error output. */
+async function bayou(...args: string[]): Promise<string> {
+  let errors = ''
+  const host = { environment: {}, out() {}, error: (text: string) => (errors += text), serve: async () => 0, addUser: async () => 0 }
+  return `${await runCli(args, host as never)} ${errors}`
+}
+
+const load = (flags: Record<string, string>) => loadConfig({ flags, environment: {} })
+
+test('a restart without the authorizer or the listeners is refused, unless a setting turns them off', async t => {
+  const store = newFolder(t)
+  const start = (args: readonly string[]) => startEmbeddedBroker({ store, args })
+  const first = await start(secured)
+  const admin = await logIn(first.address, 'admin')
+  await createAcls(admin, ['TOPIC:LITERAL:salaries ALLOW READ * User:ann'])
+  admin.close()
+  await first.stop()
+
+  assert.equal(await bayou('config', '--store', store, ...secured, '--http-auth=basic'), '0 ')
+  assert.match(await bayou('config', '--store', store), /^2 bayou: listeners is not set.*\nbayou: authorizer.class.name is not set.*\n$/)
+  await assert.rejects(start(sasl), /authorizer.class.name is not set/)
+  await assert.rejects(start([authorizer]), /listeners is not set/)
+  await (await start(secured)).stop()
+
+  await (await start(['--listeners=PLAINTEXT://127.0.0.1:0', '--authorizer-class-name='])).stop()
+  // The ACLs are still in the store, but no authentication is remembered.
+  assert.match(await bayou('config', '--store', store), /^2 bayou: authorizer.class.name is not set.*\n$/)
+})
+
+test('what the last start had decides, also if it was an earlier release', () => {
+  const absent = (last: object, flags: Record<string, string>): string[] => {
+    const state = { resources: new Map(), incarnations: new Map([[1, { host: {}, endpoints: [], ...last }]]) }
+    return absentSecurity(state as never, load(flags)).map(({ setting }) => setting)
+  }
+  const tls = { '--listeners': 'SSL://h:1' }
+  const mutual = { host: securityMark(load({ ...tls, '--ssl-client-auth': 'required' }).config) }
+  assert.deepEqual(absent(mutual, tls), ['ssl.client.auth'])
+  assert.deepEqual(absent(mutual, {}), ['listeners'])
+  for (const flags of [{ '--ssl-client-auth': 'none' }, { '--listener-name': '{"ssl.ssl.client.auth":"required"}' }])
+    assert.deepEqual(absent(mutual, { ...tls, ...flags }), [])
+  assert.deepEqual(absent(mutual, { '--listeners': 'SASL_SSL://h:1' }), [])
+  assert.deepEqual(absent({ host: { secured: 'authorizer.class.name' } }, {}), ['authorizer.class.name'])
+  assert.deepEqual(absent({ endpoints: [{ name: 'SASL_SSL' }] }, {}), ['listeners'])
+  assert.deepEqual(absent({ endpoints: [{ name: 'PLAINTEXT' }] }, {}), [])
+})
+
+test('bayou config reports all problems at once, and nothing without settings', async t => {
+  const folder = newFolder(t)
+  const [store, file] = [join(folder, 'store'), join(folder, 'file')]
+  assert.equal(await bayou('config', '--store', store), '0 ')
+  assert.equal(existsSync(store), false)
+  writeFileSync(file, 'topics: [{ name: a, partitions: twelve }]')
+  const wrong = [authorizer, '--sasl-users=a:b', '--acls=TOPIC:PREFIXED:pii-* DENY READ * User:a', `--declarations-file=${file}`]
+  assert.match(
+    await bayou('config', '--store', store, ...wrong),
+    /^2 bayou: sasl.users: .*\n.*would deny nothing.*\n.*no list under acls.*\n$/,
+  )
+  assert.match(await bayou('config', '--store', store, ...sasl), /^0 bayou: note: .*Set http.auth/)
+})
+
+test('an unused setting stops a broker, but no other command', async () => {
+  assert.match(await bayou('serve', '--http-token=0123456789abcdef'), /^2 bayou: http.token: .*http.auth/)
+  assert.equal(await bayou('users', 'add', 'ann', '--password=x', '--store=memory:', '--http-token=0123456789abcdef'), '0 ')
+})
+
+test('the HTTP port is closed if its clients would have to authenticate on the Kafka port', () => {
+  const isClosed = (listeners: string, more = {}): boolean => isHttpClosed(load({ '--listeners': listeners, ...more }).config)
+  const [mixed, network] = ['SASL_SSL://h:1,PLAINTEXT://127.0.0.1:2', { '--http': '0.0.0.0:3' }]
+  assert.ok(isClosed('SASL_SSL://h:1', { '--http-api': 'write' }))
+  assert.ok(isClosed('SSL://h:1', { '--ssl-client-auth': 'required' }))
+  assert.ok(isClosed(mixed, network))
+  assert.ok(!isClosed(mixed))
+  assert.ok(!isClosed('SASL_SSL://h:1', { '--http-auth': 'none' }))
+  assert.ok(!isClosed('SASL_SSL://h:1,PLAINTEXT://h:2', network))
+  assert.ok(!isClosed('PLAINTEXT://127.0.0.1:2', network))
+})
+
+/** Returns the paths that show the name of a topic to a client without a password. */
+async function pathsWithNames(t: TestContext, args: readonly string[]): Promise<string[]> {
+  const broker = await startEmbeddedBroker({ store: 'memory:', args })
+  t.after(() => broker.stop())
+  const client = args.includes(sasl[0]!) ? await logIn(broker.address, 'admin') : await RawClient.connect(broker.address)
+  t.after(() => client.close())
+  await produceOk(client, await createTopic(client, { name: 'layoffs' }), batchOf(['a']))
+  const textOf = async (path: string): Promise<string> => await (await fetch(broker.http + path)).text()
+  assert.match(await textOf('/health/ready'), /"ready"/)
+  assert.match(await textOf('/metrics'), /^bayou_ready 1$/m)
+  const paths = ['/metrics', '/v1/topics', '/api/v1/topics', '/api/v1/overview', '/iceberg/v1/namespaces/topics/tables']
+  const texts = await Promise.all(paths.map(textOf))
+  return paths.filter((_, at) => texts[at]!.includes('layoffs'))
+}
+
+test('without http.auth, the port shows names only to clients that could learn them from Kafka', async t => {
+  assert.deepEqual(await pathsWithNames(t, secured), [])
+  assert.deepEqual(await pathsWithNames(t, [...sasl, '--http-metrics-public']), ['/metrics'])
+  const beside = [sasl[0]!, ...secured.slice(1), '--listeners=SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0']
+  assert.deepEqual(await pathsWithNames(t, beside), [])
+  for (const args of [[], [...sasl, '--http-auth=none'], [authorizer, '--super-users=User:ANONYMOUS']])
+    assert.deepEqual((await pathsWithNames(t, args)).slice(0, 3), ['/metrics', '/v1/topics', '/api/v1/topics'], args.join())
+})
