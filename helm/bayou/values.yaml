@@ -100,8 +100,8 @@ tableCredentials:
 trial: false
 
 # For evaluation only: deploys a single MinIO server with a bucket named bayou, and uses it as the store (docs/MINIO.md). MinIO is no longer
-# maintained. Its access keys come from store.credentials, and default to the publicly known bayou and bayou-secret. Its volume is
-# configured under persistence.
+# maintained. Its access keys come from store.credentials, and default to the publicly known bayou and bayou-secret. Brokers with
+# authentication or ACLs require keys of your own. Its volume is configured under persistence.
 minio:
   enabled: false
   # MinIO image. Build the default from scripts/minio-image and load it onto the nodes. An image with a slash in its name, such as an
@@ -217,6 +217,7 @@ service:
   annotations: {}
   # Only for the LoadBalancer type.
   loadBalancerClass: ""
+  # Networks that may reach the load balancer. Required unless Kafka clients must authenticate. 0.0.0.0/0 allows all.
   loadBalancerSourceRanges: []
   # Node port for Kafka clients. Only for the NodePort and LoadBalancer types. 0 lets Kubernetes choose one.
   kafkaNodePort: 0
@@ -242,6 +243,7 @@ external:
   externalTrafficPolicy: ""
   # Only for the LoadBalancer type.
   loadBalancerClass: ""
+  # Networks that may reach the load balancer. Required unless Kafka clients must authenticate. 0.0.0.0/0 allows all.
   loadBalancerSourceRanges: []
 
 # Resources of the broker container. Memory must also cover SQL queries: each uses up to sql.memory.bytes (default: 512 MiB), and up to

@@ -113,7 +113,7 @@ export const otherProgramChecks: Readonly<Record<string, (tools: Tools) => Promi
       rows.map(values => ({ page, text: values.join(',') })),
       ({ text }) => {
         const reachable = /external\.(address|host|type)=/.test(text) ? '' : ',external.type=NodePort'
-        const values = `store.url=s3://bucket/prefix,external.enabled=true,${text.replaceAll(/[{}]/g, '\\$&')}${reachable}`
+        const values = `store.url=s3://bucket/prefix,external.enabled=true,external.loadBalancerSourceRanges={10.0.0.0/8},${text.replaceAll(/[{}]/g, '\\$&')}${reachable}`
         return output(tools, 'helm', 'template', 'helm/bayou', '--kube-version', '1.28.0', '--set', values)
       },
     )

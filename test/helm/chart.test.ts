@@ -216,7 +216,8 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
 
   it('takes the namespace of its addresses from the pod, so the manifests can be applied anywhere', async () => {
     const secured = 'store.url=s3://lake,listeners.kafka.protocol=SASL_PLAINTEXT,users.existingSecret=users'
-    const external = 'store.url=s3://lake,external.enabled=true,external.address=kafka.example.com:9092'
+    const external =
+      'store.url=s3://lake,external.enabled=true,external.address=kafka.example.com:9092,external.loadBalancerSourceRanges={10.0.0.0/8}'
     for (const values of ['replicas=1', secured, external, 'minio.enabled=true']) {
       const rendered = await render(null, values, '--show-only=templates/statefulset.yaml', '--show-only=templates/configmap.yaml')
       assert.doesNotMatch(JSON.stringify(rendered.pod), /\.events\./, values)
@@ -297,6 +298,21 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     ]
     for (const values of ['minio.enabled=true', ...secured.map(one => `trial=true,${one}`)])
       assert.doesNotMatch(JSON.stringify((await render(null, values)).all('ConfigMap')), /http\.api/)
+  })
+
+  it('decides by the protocol of each listener whether a load balancer is open, and whether keys may be public', async () => {
+    const external = 'store.url=s3://lake,external.enabled=true,external.address=kafka.example.com:9092'
+    const map = (value: string): string => `--set-json=config=${JSON.stringify({ 'listener.security.protocol.map': value })}`
+    const mutual = 'listeners.kafka.protocol=SSL,tls.existingSecret=certificate,tls.clientCertificates=true'
+    await render(null, external, mutual)
+    await render(null, external, map('PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT'))
+    const openOutside = ['listeners.kafka.protocol=SASL_PLAINTEXT', map('SASL_PLAINTEXT:SASL_PLAINTEXT,EXTERNAL:PLAINTEXT')]
+    await assert.rejects(render(null, external, ...openOutside), /loadBalancerSourceRanges/)
+    for (const secured of [mutual, 'authorization.enabled=true', map('PLAINTEXT:SASL_PLAINTEXT')]) {
+      await assert.rejects(render(null, 'minio.enabled=true', secured), /store\.credentials/)
+      const { manifests } = await render(null, 'minio.enabled=true,store.credentials.existingSecret=keys', secured)
+      assert.doesNotMatch(JSON.stringify(manifests), /bayou-secret/)
+    }
   })
 
   it('accepts a ServiceMonitor whose access it cannot judge', async () => {

@@ -21,6 +21,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $_ := set $store $name $value -}}
 {{- end -}}
 {{- if not (compact (values $store.credentials)) -}}
+{{- include "bayou.checkPublicKeys" . -}}
 {{- $_ := set $store "credentials" (dict "accessKeyId" "bayou" "secretAccessKey" "bayou-secret") -}}
 {{- end -}}
 {{- end -}}

@@ -1,0 +1,2 @@
+# expect: Set external.loadBalancerSourceRanges
+{ store: { url: s3://lake }, external: { enabled: true, address: 'kafka.example.com:9092' } }

@@ -1,0 +1,2 @@
+# expect: Set service.loadBalancerSourceRanges
+{ service: { type: LoadBalancer }, listeners: { kafka: { protocol: SSL } }, tls: { existingSecret: certificate } }
