@@ -38,8 +38,6 @@ services:
       BAYOU_ADVERTISED_LISTENERS: HOST://127.0.0.1:9092,SERVICES://bayou:19092
       BAYOU_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,SERVICES:PLAINTEXT
       BAYOU_HTTP_API: write
-      # As in Kafka.
-      BAYOU_NUM_PARTITIONS: '1'
       # The fields of JSON, Avro and Protobuf messages are columns.
       BAYOU_TABLE_VALUE_FORMAT: auto
       BAYOU_TABLE_KEY_FORMAT: auto

@@ -75,7 +75,7 @@ const oldClients = [
 
 /** What programs and administrators can notice although the protocol is the same. */
 const differences = [
-  'A topic that is created without a partition count has four partitions, where Kafka gives it one. Records without keys are spread over them, so they can arrive in another order than they were sent. A consumer that begins at the end, as most do by default, [skips records at a restart](KAFKAJS.md#where-a-consumer-begins) in the partitions in which it has not committed yet. Set `num.partitions` to 1 to get the behavior of Kafka. The other defaults of topics and groups are those of Kafka.',
+  'A topic without a retention [keeps its records forever](CONCEPTS.md#retention), where Kafka keeps them for seven days. The age of a record counts from its arrival if that is later than its timestamp, and a topic keeps its retention if a broker setting is removed. The other defaults of topics and groups are those of Kafka.',
   'Brokers do not replicate, because the object store does. A replication factor from 1 to 16 is accepted and shown: a topic with the factor 3 has the replicas `1,2,0` among three brokers and `0,0,0` with one, all in sync. ' +
     '`min.insync.replicas` can have any value.',
   'All partitions of a topic have one leader, unless it is [split](CLUSTERS.md#a-topic-larger-than-one-broker). With several brokers, ' +

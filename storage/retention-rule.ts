@@ -24,7 +24,7 @@ export interface RetentionRule {
 
 /** How much of a partition consumers see. */
 export interface RetentionConfig {
-  /** Age of the newest record of a data file at which the log start passes the file; -1: never. */
+  /** Age at which the log start passes a data file, counted from its newest timestamp or its arrival, whichever is later; -1: never. */
   readonly ms: number
   /** Size of a partition in bytes; -1: no limit. */
   readonly bytes: number

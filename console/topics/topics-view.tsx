@@ -45,7 +45,7 @@ function TopicList({ topics }: { topics: readonly TopicSummary[] }): ReactNode {
   const listed = topics.filter(({ isInternal }) => !isInternal || params.has('internal'))
   const rows = listed.filter(({ name }) => matches(name))
   // The figures come from the leaders, so they are read only for the shown topics, unless the order depends on them.
-  const isByFigure = /^-?(kind|records|size|records\/s|retention)$/.test(params.get('sort') ?? '')
+  const isByFigure = /^-?(kind|records|size|growth\/day|records\/s|retention)$/.test(params.get('sort') ?? '')
   const page = usePaged({ rows, columns: columnsWith(undefined), isInUrl: true })
   const figures = useFigures((isByFigure ? listed : page.shown).map(({ name }) => name))
   const hasDerived = figures.data?.values().some(({ kind }) => kind === 'derived') === true
@@ -100,7 +100,11 @@ function columnsWith(
   states?: ReadonlyMap<string, DerivedTopic['state']>,
 ): Column<TopicSummary>[] {
   const of = ({ name }: TopicSummary): Partial<Figures> => figures?.get(name) ?? {}
-  const number = (title: string, key: 'records' | 'bytes' | 'recordsPerSecond', format: typeof count): Column<TopicSummary> => ({
+  const number = (
+    title: string,
+    key: 'records' | 'bytes' | 'growthBytesPerDay' | 'recordsPerSecond',
+    format: typeof count,
+  ): Column<TopicSummary> => ({
     title,
     kind: 'number',
     sortBy: topic => of(topic)[key] ?? null,
@@ -128,6 +132,7 @@ function columnsWith(
     },
     number('Records', 'records', count),
     number('Size', 'bytes', bytes),
+    number('Growth/day', 'growthBytesPerDay', bytes),
     number('Records/s', 'recordsPerSecond', compact),
     {
       title: 'Retention',

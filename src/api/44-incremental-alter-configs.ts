@@ -125,7 +125,7 @@ export async function alterResource(asked: Resource, alteration: Alteration, opt
   }
   const outcome =
     kind === undefined
-      ? await broker.topics.alterConfigs(resourceName, alteration, options)
+      ? await broker.topics.alterConfigs(resourceName, alteration, { ...options, freesSpace: true })
       : await broker.resourceConfigs.alter(kind, resourceName, alteration, options)
   return outcome.kind === 'ok' ? { errorMessage: null, resourceType, resourceName } : failed(outcome.code, outcome.message)
 }
@@ -167,13 +167,14 @@ function alterLoggers({ resourceType, resourceName, configs }: AskedResource, va
 
 function step(asked: AskedResource, current: Readonly<Record<string, string>>, broker: Broker): ReturnType<Alteration> {
   const configs = new Map(Object.entries(current))
+  const inForce = { ...(asked.resourceType === TOPIC && broker.topics.byName(asked.resourceName)?.inherited), ...current }
   for (const { name, configOperation, value } of asked.configs) {
     if (configOperation === DELETE) {
       // Deleting a config that is not set succeeds, even if its name is unknown.
       configs.delete(name)
       continue
     }
-    const definition = definitionOf(asked.resourceType, name, current, broker.config)
+    const definition = definitionOf(asked.resourceType, name, inForce, broker.config)
     if ('code' in definition) return definition
     if (value === null) return { code: KafkaError.INVALID_REQUEST, message: `Null value not supported for : ${name}` }
     if (configOperation === SET) {

@@ -26,7 +26,7 @@ export function serve(command: Command, cli: Cli): void {
     'node.id': 'unique broker id (default: 0)',
     processes: 'brokers to run on this machine (default: 1)',
     'log.level': 'error, warn, info or debug (default: info)',
-    'num.partitions': 'partitions per new topic (default: 4)',
+    'num.partitions': 'partitions per new topic (default: 1)',
     'table.value.format': 'auto maps fields to columns (default: bytes)',
     'table.flush.interval.ms': 'maximum time between commits (default: 60000)',
   }

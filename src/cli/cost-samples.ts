@@ -20,9 +20,11 @@ export interface Observed {
   readonly lacks: readonly string[]
   /** Tables whose size no broker knows. */
   readonly unopenedTables: number
+  /** Of the topics without a retention limit. Absent if only metrics were read. */
+  readonly growthBytesPerDay?: number
 }
 
-interface Samples extends Pick<Observed, 'lacks' | 'unopenedTables'> {
+interface Samples extends Pick<Observed, 'lacks' | 'unopenedTables' | 'growthBytesPerDay'> {
   /** By broker id, which the metrics do not tell. */
   readonly samples: ReadonlyMap<number | null, TimedSample>
 }
@@ -57,7 +59,7 @@ async function ofCluster(api: Client): Promise<Samples> {
     throw error
   })
   if (answer instanceof ApiError) return await ofMetrics(api, undefined, `It did not report cluster-wide usage: ${answer.message}.`)
-  const all = { samples: new Map<number, TimedSample>(), lacks: [] as string[], unopenedTables: 0 }
+  const all = { samples: new Map<number, TimedSample>(), lacks: [] as string[], unopenedTables: 0, growthBytesPerDay: 0 }
   for (const { id, usage } of answer.brokers) {
     if (usage === null) {
       all.lacks.push(`Broker ${id} is not counted: it did not respond.`)
@@ -68,6 +70,7 @@ async function ofCluster(api: Client): Promise<Samples> {
     const times = { startedSeconds: startedAt / 1000, atSeconds: sampledAt / 1000 }
     all.samples.set(id, { ...times, requests, storedBytes, zoneBytes, ...(setup !== null && { setup }) })
     all.unopenedTables += unopenedTables
+    all.growthBytesPerDay += usage.growthBytesPerDay ?? 0
   }
   return all.samples.size > 0 ? all : await ofMetrics(api, undefined, 'No cluster member reported its usage.')
 }

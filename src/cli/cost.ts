@@ -6,7 +6,7 @@ import { ApiError } from '../http/api/contract/api-error.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { openExistingStore } from '../../storage/objects/open-store.ts'
 import { LaneStoreError } from '../../storage/recovery/lane-store-label.ts'
-import { billsAsJson, monthlyBill } from '../cost/bill.ts'
+import { billsAsJson, monthSeconds, monthlyBill } from '../cost/bill.ts'
 import { storePrices } from '../cost/prices.ts'
 import { costReport } from '../cost/report.ts'
 import { sizingReport } from '../cost/sizing-report.ts'
@@ -19,7 +19,7 @@ import { exitCodeOf } from './failure.ts'
 import type { Cli } from './host.ts'
 import { addCommonOptions, inSession } from './session.ts'
 import type { CommonOptions, SessionHost } from './session.ts'
-import { counted } from './terminal/units.ts'
+import { bytesText, counted } from './terminal/units.ts'
 
 export interface CostOptions extends CommonOptions {
   /** URL of the metrics of a broker. */
@@ -80,10 +80,27 @@ export function printCost(options: CostOptions, host: SessionHost): Promise<numb
     ]
     const stores = billsAsJson(storePrices.map(prices => monthlyBill(usage, prices)))
     const setup = observed?.setup
-    show({ seconds: usage.seconds, storedBytes: usage.storedBytes, stores, lacks, ...(setup !== undefined && { setup }) }, () =>
-      host.out(costReport(usage, sources.join(' and '), setup, { busiest: observed?.busiest, lacks })),
+    const growthBytesPerDay = observed?.growthBytesPerDay ?? null
+    show(
+      { seconds: usage.seconds, storedBytes: usage.storedBytes, growthBytesPerDay, stores, lacks, ...(setup !== undefined && { setup }) },
+      () =>
+        host.out(
+          costReport(usage, sources.join(' and '), setup, {
+            busiest: observed?.busiest,
+            notes: [...growthLines(growthBytesPerDay ?? 0), ...lacks],
+          }),
+        ),
     )
   })
+}
+
+function growthLines(bytesPerDay: number): string[] {
+  if (bytesPerDay === 0) return []
+  const { storage } = monthlyBill({ seconds: 1, requests: [], storedBytes: (bytesPerDay * monthSeconds) / 86_400 }, storePrices[0])
+  return [
+    `Topics without a retention limit grow by ${bytesText(bytesPerDay)} a day, which raises the bill by $${storage.toFixed(2)} every month (${storePrices[0].name}).`,
+    'The console shows the growth of each topic. To limit one, set its retention.ms.',
+  ]
 }
 
 async function storedIn(url: string, { environment }: SessionHost): ReturnType<typeof usageOfStore> {

@@ -40,8 +40,8 @@ export function costReport(
   setup?: Setup,
   {
     busiest = { name: 'The broker', usage },
-    lacks = [],
-  }: { readonly busiest?: BrokerShare | undefined; readonly lacks?: readonly string[] } = {},
+    notes = [],
+  }: { readonly busiest?: BrokerShare | undefined; readonly notes?: readonly string[] } = {},
 ): string {
   const bills = storePrices.map(prices => monthlyBill(usage, prices))
   const hints = hintsFor(busiest.usage, usage, bills[0]!, setup)
@@ -50,7 +50,7 @@ export function costReport(
     '',
     ...billTable(bills, usage.storedBytes !== null),
     '',
-    ...(lacks.length === 0 ? [] : [...lacks, '']),
+    ...(notes.length === 0 ? [] : [...notes, '']),
     ...(setup === undefined ? [] : [...describeSetup(setup, usage, busiest), '']),
     ...(hints.length === 0
       ? ['No setting would change much.']

@@ -5,6 +5,7 @@ import { failure } from '../calls/calls.ts'
 import type { Asking } from '../calls/calls.ts'
 import type { LocalParts } from '../calls/local-connection.ts'
 import { causeText, recordText } from '../http/api/contract/failed-record.ts'
+import { configsOf } from '../topics/topic-configs.ts'
 import { logConfigOf } from '../topics/topic-log-config.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import { changeDerivation } from '../http/api/derived/changes.ts'
@@ -271,11 +272,11 @@ export class Follower implements Supervised {
   /** Evaluates the records, and retries with fewer while they exceed the SQL limits. Throws StopError if a single record exceeds them. */
   async #withinLimits(source: Source, fetched: readonly FetchedPart[], run: RunJob): Promise<Evaluated> {
     const { config, env } = this.#parts.broker
-    const { name, partitions, configs } = this.#topic
+    const { name, partitions } = this.#topic
     const failuresMax = this.#derivation.onError === 'stop' ? 0 : FAILURES_IN_A_ROW_MAX
     for (;;) {
       const recordsMax = this.#recordsMax
-      const target = targetOf(partitions, logConfigOf(configs, config), env.clock.now())
+      const target = targetOf(partitions, logConfigOf(configsOf(this.#topic), config), env.clock.now())
       try {
         const result = await source.evaluator.evaluate(
           fetched,

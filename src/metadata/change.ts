@@ -11,7 +11,8 @@ const CHANGE_MIN_MS = 10_000
 /** The time limit while the store is full, so that the client gets the reason before its own timeout. */
 const FULL_MS = 3000
 
-export const FULL_STORE_CURE = 'Add space, raise its quota, or free space with bayou topics purge or bayou topics delete --purge.'
+export const FULL_STORE_CURE =
+  'Add space, raise its quota, or free space with a shorter retention.ms, bayou topics purge or bayou topics delete --purge.'
 export const FULL_STORE_ADVICE = `The object store is full. ${FULL_STORE_CURE}`
 /** The message of the finding `store.full`, which is also a reason in the health of the cluster. */
 export const NO_SPACE = 'The object store is out of space, so writes fail and no records are acknowledged'

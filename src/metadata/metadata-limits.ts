@@ -42,6 +42,8 @@ export interface ChangeOptions {
    * no request to the store.
    */
   readonly isByUse?: true
+  /** Set if a user alters the configs of a topic. In a full store, the files that have expired by them are then deleted at once. */
+  readonly freesSpace?: true
   /** The principal that asks for the change. */
   readonly owner?: Owner
 }

@@ -32,6 +32,7 @@ import { SqlError } from './errors.ts'
 import { folded, identifier, literal } from './sql-text.ts'
 import { tableOf } from './tables.ts'
 import type { MaintainedRows, MaintainedTopic } from './view.ts'
+import { configsOf } from '../topics/topic-configs.ts'
 
 /** Returns null while there is no current-state table and the topic has more records than a query can apply by itself. */
 export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<MaintainedRows | null> {
@@ -114,7 +115,7 @@ function startOf(
   const warn = (why: string): void => void warnings.push(`Rows of current.${topic.name} may lack values until ${why}.`)
   const isTyping = progress !== null && progress.files > 0
   const anew = current === null ? whole() : null
-  if (current === null && topic.configs['cleanup.policy']?.includes('compact') !== true && !hasFirstRecords(state, topic))
+  if (current === null && configsOf(topic)['cleanup.policy']?.includes('compact') !== true && !hasFirstRecords(state, topic))
     warnings.push(`current.${topic.name} may lack keys: its topic does not begin at offset 0, and its table is not made yet.`)
   if (anew?.isLast === false) return null
   if (isTyping) warn(`its topic is typed again: bayou table ${topic.name} shows how far that is`)

@@ -15,6 +15,7 @@ import { SqlError } from './errors.ts'
 import { identifier } from './sql-text.ts'
 import type { View, ViewSource } from './view.ts'
 import { unpacked, withParts } from './wide-structs.ts'
+import { configsOf } from '../topics/topic-configs.ts'
 
 /** The `after` struct of Debezium's envelopes, which holds a row of the database. */
 interface After {
@@ -69,7 +70,7 @@ export const current: View = {
     for (const text of doubtsOf(database)) differs(text)
     warnings.push(...droppedWarningsOf(topic.name, columnNames, database.schema))
     if (database.isDoubtful) warnings.push(`current.${topic.name} ${DOUBTFUL}.`)
-    if (topic.configs['cleanup.policy']?.includes('compact') === true)
+    if (configsOf(topic)['cleanup.policy']?.includes('compact') === true)
       for (const text of compactionFlawsOf(database)) warnings.push(`current.${topic.name} may differ from the database: ${text}.`)
     return withDecimals(mounted, table.fields, database.schemas)
   },

@@ -85,11 +85,6 @@ export async function launch(read: LoadedConfig, host: Host): Promise<LaunchedBr
   const ceiling = costCeiling(loaded, providers)
   if (ceiling !== null) host.log.info(ceiling.fields, ceiling.message)
   for (const { settings, message } of slowLaneWarnings(loaded.config, providers)) host.log.warn({ settings }, message)
-  if (loaded.origins['num.partitions'] === 'default') {
-    const effect = 'a consumer that begins at the end can skip records at a restart, in partitions without a commit'
-    const remedy = `set ${host.nameOf('num.partitions')} to 1 for the behavior of Kafka`
-    host.log.info(`new topics get ${loaded.config['num.partitions']} partitions by default: ${effect}; ${remedy}`)
-  }
   const started = await openOrRejoin(loaded, host).catch((error: unknown) => Promise.reject(failed(error, loaded.config, host)))
   void warnOfDeadPorts(started.broker, host)
   return new LaunchedBroker(started, loaded, host)

@@ -161,15 +161,16 @@ async function setConfigs(
   // A record that arrives after this look is treated as if the declaration had come first.
   const wasEmpty =
     !isUnguarded &&
-    lossOf(topic.configs, wantedFrom(topic.configs), config) !== null &&
+    lossOf(topic.configs, wantedFrom(topic.configs), config, topic.inherited) !== null &&
     isEmpty(topic, await broker.proveEmpty(topic), config)
   let refusal: string | null = null
   const outcome = await topics.alterConfigs(
     name,
     current => {
       const wanted = wantedFrom(current)
-      const loss = isUnguarded || (wasEmpty && topics.byName(name)?.id === topic.id) ? null : lossOf(current, wanted, config)
-      const next = loss === null ? wanted : withLongerLife(current, wanted, config)
+      const { id, inherited } = topics.byName(name) ?? {}
+      const loss = isUnguarded || (wasEmpty && id === topic.id) ? null : lossOf(current, wanted, config, inherited)
+      const next = loss === null ? wanted : withLongerLife(current, wanted, config, inherited)
       refusal = loss === null ? null : refusalOf(name, loss, next, options)
       return isDeepStrictEqual(next, current) ? { code: KafkaError.NONE, message: '' } : next
     },

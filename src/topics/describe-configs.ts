@@ -1,5 +1,7 @@
 /** The configs of topics and of this broker for DescribeConfigs and CreateTopics, with their sources and synonyms. */
 import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { firstDefaults } from '../../storage/journal/first-defaults.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
 import { settingNames, settingOf } from '../config/settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import { configType, defaultTopicConfig, topicConfigs } from './topic-configs.ts'
@@ -36,7 +38,9 @@ export function describeTopicConfigs(topic: TopicRecord, config: Config, origins
   )
   return shown.map(definition => {
     const own = topic.configs[definition.name]
-    const inherited = inheritedValues(definition, topic.inherited?.[definition.name], config, origins)
+    const isUnstated = own === undefined && definition.setting !== undefined && (origins[definition.setting] ?? 'default') === 'default'
+    const first = isUnstated && !topic.internal && !isAttached(topic) ? firstDefaults[definition.name] : undefined
+    const inherited = inheritedValues(definition, topic.inherited?.[definition.name] ?? first, config, origins)
     const values = own === undefined ? inherited : [{ name: definition.name, value: own, source: configSource.topic }, ...inherited]
     return {
       name: definition.name,

@@ -2,16 +2,23 @@
  * The settings that topics inherit from their leader. Each broker names its own in the journal, so that brokers can tell where they
  * disagree: a topic then changes its behavior with each move (ADR 166).
  */
+import { isDeepStrictEqual } from 'node:util'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { ClusterState, IncarnationRecord } from '../../storage/journal/cluster-state.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { firstDefaults } from '../../storage/journal/first-defaults.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
-import { lossBetween, retentionRuleOf } from '../../storage/retention-rule.ts'
+import { storedTopics } from '../../storage/journal/soft-deleted-topics.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
 import type { RetentionRule } from '../../storage/retention-rule.ts'
+import type { ConfigProblem } from '../config/load.ts'
 import { settingOf } from '../config/settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Origins } from './describe-configs.ts'
-import { topicConfigDefinition, topicConfigs } from './topic-configs.ts'
+import { givenConfigs, inherits, retentionConfigs } from './inherited-configs.ts'
+import { configsOf, topicConfigDefinition, topicConfigs } from './topic-configs.ts'
+import { logConfigOf } from './topic-log-config.ts'
 
 type Host = IncarnationRecord['host']
 
@@ -24,16 +31,23 @@ const names: readonly SettingName[] = [
   'table.deleted.file.retention.ms',
 ]
 
+const firstSettings = new Map(Object.entries(firstDefaults).map(([name, value]) => [topicConfigDefinition(name)!.setting, value]))
+
 export interface Disagreement {
   readonly setting: SettingName
-  /** Such as `-1 on broker 0, 2; 604800000 on broker 1`. */
+  /** Such as `-1 on broker 0, 2; 86400000 on broker 1`. */
   readonly values: string
 }
 
-/** Fields for the `host` of this broker's incarnation: a mark, and the settings that differ from their defaults. */
-export function inheritedSettingsMark(config: Config): Host {
-  const values = names.map(name => [name, settingOf(name).format(config[name])] as const)
-  return { settings: 'inherited', ...Object.fromEntries(values.filter(([name, value]) => value !== valueIn({}, name))) }
+/** Fields for the `host` of this broker's incarnation: a mark, and the settings that were given another value than their first default. */
+export function inheritedSettingsMark(config: Config, origins: Origins): Host {
+  const values = names.flatMap(name => {
+    const setting = settingOf(name)
+    const value = setting.format(config[name])
+    const isAbsent = value === setting.format(setting.default) && (origins[name] ?? 'default') === 'default'
+    return isAbsent || value === valueIn({}, name) ? [] : [[name, value] as const]
+  })
+  return { settings: 'inherited', ...Object.fromEntries(values) }
 }
 
 /** Compares the brokers that serve. */
@@ -43,7 +57,10 @@ export function disagreementsIn(state: ClusterState): Disagreement[] {
     .toSorted((a, b) => a.brokerId - b.brokerId)
   return names.flatMap(setting => {
     const byValue = Map.groupBy(brokers, ({ host }) => valueIn(host, setting))
-    const values = Array.from(byValue, ([value, some]) => `${value} on broker ${some.map(({ brokerId }) => brokerId).join(', ')}`)
+    const values = Array.from(byValue, ([value, some]) => {
+      const shown = value === firstSettings.get(setting) ? `${value} or no value` : value
+      return `${shown} on broker ${some.map(({ brokerId }) => brokerId).join(', ')}`
+    })
     return byValue.size > 1 ? [{ setting, values: values.join('; ') }] : []
   })
 }
@@ -64,23 +81,27 @@ export function watchDisagreements(journal: Pick<Journal, 'state' | 'watch'>, lo
 }
 
 /**
- * Warns if this broker deletes records that the broker started before it has kept, only because settings are absent. A lone broker has no
- * other one to disagree with. `state` is from before this broker has joined.
+ * Returns the settings of the last start that are absent although a topic depends on them, because its record does not state them yet, as
+ * after an upgrade from 0.10.0. `state` is from before this broker has joined.
  */
-export function warnOfAbsentRetention(state: ClusterState, config: Config, origins: Origins, log: Logger): void {
+export function absentRetention(state: JournalState, config: Config, origins: Origins): ConfigProblem[] {
   const before = [...state.incarnations.values()].findLast(({ host }) => host['backup'] === undefined)?.host
-  if (before === undefined || !namesSettings(before)) return
-  const own = inheritedSettingsMark(config)
-  const absent = names.filter(name => before[name] !== undefined && own[name] === undefined && (origins[name] ?? 'default') === 'default')
-  const earlier = Object.fromEntries(absent.map(name => [name, before[name]!]))
-  const reason = lossBetween(ruleOf({ ...own, ...earlier }), ruleOf(own))
-  if (reason !== null) log.warn({ earlier, reason }, 'settings of the last start are absent, so topics keep fewer records')
-}
-
-function ruleOf(host: Host): RetentionRule {
-  return retentionRuleOf(name => {
-    const { setting, default: byDefault } = topicConfigDefinition(name)!
-    return setting === undefined ? byDefault! : valueIn(host, setting)
+  if (before === undefined || !namesSettings(before)) return []
+  const given = givenConfigs(config, origins)
+  return retentionConfigs.flatMap(name => {
+    const setting = topicConfigDefinition(name)!.setting!
+    const earlier = before[setting]
+    if (earlier === undefined || given[name] !== undefined) return []
+    const ruleOf = (topic: TopicRecord, value: string): RetentionRule =>
+      logConfigOf({ ...firstDefaults, ...given, [name]: value, ...configsOf(topic) }, config)
+    const changes = (topic: TopicRecord): boolean =>
+      inherits(topic) &&
+      configsOf(topic)[name] === undefined &&
+      !isDeepStrictEqual(ruleOf(topic, earlier), ruleOf(topic, valueIn({}, setting)))
+    const topic = [...storedTopics(state)].find(changes)
+    if (topic === undefined) return []
+    const message = `the last start had ${setting}=${earlier}, and without it topics such as ${topic.name} would keep other records than before: set ${setting} again, to this value or to the one that you want`
+    return { setting, message }
   })
 }
 
@@ -90,5 +111,5 @@ function namesSettings(host: Host): boolean {
 
 function valueIn(host: Host, name: SettingName): string {
   const setting = settingOf(name)
-  return host[name] ?? setting.format(setting.default)
+  return host[name] ?? firstSettings.get(name) ?? setting.format(setting.default)
 }

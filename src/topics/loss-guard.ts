@@ -53,8 +53,8 @@ export async function proveEmpty(
 }
 
 /** Says what a topic with records would no longer keep. Null if it would keep at least as much. */
-export function lossOf(current: Configs, wanted: Configs, config: Config): string | null {
-  const [before, after] = [ruleOf(current, config), ruleOf(wanted, config)]
+export function lossOf(current: Configs, wanted: Configs, config: Config, inherited: Configs = {}): string | null {
+  const [before, after] = [ruleOf({ ...inherited, ...current }, config), ruleOf({ ...inherited, ...wanted }, config)]
   const loss = lossBetween(before, after)
   return loss !== null && before.retention === undefined && after.retention !== undefined
     ? `with delete in its cleanup.policy, ${loss}`
@@ -69,14 +69,14 @@ export function isEmpty({ configs }: TopicRecord, bounds: EmptyBounds | null, co
 }
 
 /** Returns `current` with those changes towards `wanted` that keep records longer. It deletes nothing that either of them keeps. */
-export function withLongerLife(current: Configs, wanted: Configs, config: Config): Configs {
-  const [before, after] = [ruleOf(current, config), ruleOf(wanted, config)]
+export function withLongerLife(current: Configs, wanted: Configs, config: Config, inherited: Configs = {}): Configs {
+  const [before, after] = [ruleOf({ ...inherited, ...current }, config), ruleOf({ ...inherited, ...wanted }, config)]
   // The policy is empty if the two have nothing in common. As in Kafka, nothing is removed then.
   const common = [before.compaction && after.compaction && 'compact', before.retention && after.retention && 'delete']
   let kept = current
   for (const [name, value] of Object.entries({ ...wanted, 'cleanup.policy': common.filter(Boolean).join(',') })) {
     const next = { ...kept, [name]: value }
-    const keepsLonger = lossOf(kept, next, config) === null && lossOf(next, kept, config) !== null
+    const keepsLonger = lossOf(kept, next, config, inherited) === null && lossOf(next, kept, config, inherited) !== null
     if (keepsLonger && topicConfigProblem(new Map(Object.entries(next)), config) === null) kept = next
   }
   return kept

@@ -1,6 +1,6 @@
 /** Tells from a table with which formats it was written. Needed for topics of releases before 0.7.0, whose records in the journal do not say. */
 import { statedPaths, unpackStats } from '../../storage/delta/column-stats.ts'
-import { newestRecordMs } from '../../storage/delta/snapshot.ts'
+import { newestRecordMs } from '../../storage/delta/retained.ts'
 import type { SnapshotView, TableFile } from '../../storage/delta/snapshot.ts'
 import { typingOf } from '../../storage/delta/typing.ts'
 import { declaredFieldsOf, hasTemplateColumn, valueFieldsOf } from '../../storage/delta/value-columns.ts'

@@ -449,7 +449,7 @@ export function configsWithoutEffect(own: Readonly<Record<string, string>>, conf
   })
 }
 
-/** The configs for which the settings of this broker do not count: the topic's own, and the formats that it has inherited. */
+/** The configs for which the settings of this broker do not count: the topic's own, and those that it has inherited. */
 export function configsOf({ configs, inherited }: Pick<TopicRecord, 'configs' | 'inherited'>): TopicRecord['configs'] {
   return inherited === undefined ? configs : { ...inherited, ...configs }
 }

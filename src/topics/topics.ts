@@ -31,7 +31,9 @@ import {
 } from '../metadata/metadata-limits.ts'
 import type { ChangeOptions } from '../metadata/metadata-limits.ts'
 import { DeclaredNames } from './declared-names.ts'
-import { inheritedAfter, withGivenFormats } from './inherited-formats.ts'
+import { expireInFullStore } from './full-store-retention.ts'
+import type { FullStoreParts } from './full-store-retention.ts'
+import { inheritedAfter, withInherited } from './inherited-configs.ts'
 import { newTopic, usedTopic } from './new-topic.ts'
 import type { TopicSpec } from './new-topic.ts'
 import { whyNotPublished } from './published-topics.ts'
@@ -51,6 +53,8 @@ export interface TopicsDependencies {
   /** Without it, new topics go to the leader of the internal topics. */
   readonly member?: Pick<ClusterMember, 'greeted' | 'place'>
   readonly attached: Attachments
+  /** Without it, a shorter retention frees no full store. */
+  readonly fullStore?: FullStoreParts
   readonly config: Config
   readonly env: Env
   readonly log: Logger
@@ -151,7 +155,7 @@ export class Topics {
         ...(spec.mirror !== undefined && { mirror: spec.mirror }),
         ...withDerivation({}, spec.derivation),
       }
-      return withGivenFormats(topic, config)
+      return withInherited(topic, config)
     }
     if (options.validateOnly === true) {
       const built = build(journal.state)
@@ -345,13 +349,33 @@ export class Topics {
     const early = build(journal.state)
     if ('kind' in early) return early
     if (options.validateOnly === true) return { kind: 'ok', topic: this.byName(name)! }
+    const topic = this.byName(name)!
     const outcome = await appendChange(journal, clock, state => proposalOf(build(state)))
-    return this.#settled(outcome, name)
+    const { fullStore } = this.#deps
+    const isRecorded = outcome.kind === 'appended'
+    if (options.freesSpace !== true || fullStore === undefined || !(isRecorded ? fullStore.isFull() : outcome.isStoreFull === true))
+      return this.#settled(outcome, name)
+    const set = (isRecorded ? outcome.changes : early).find(one => one.type === 'topic-configs-set')!
+    if (set.id !== topic.id) return this.#settled(outcome, name)
+    const record = async (): Promise<boolean> =>
+      isRecorded ||
+      (await journal.append(state => (topicByName(state, name)?.id === topic.id ? proposalOf(build(state)) : []))).kind === 'appended'
+    const freed = await expireInFullStore(
+      { ...topic, configs: set.configs, inherited: set.inherited ?? topic.inherited ?? {} },
+      record,
+      fullStore,
+    )
+    if (freed === 'recorded') return this.#changed(name)
+    return freed ?? this.#settled(outcome, name)
   }
 
   #settled(outcome: JournalAppendOutcome<TopicError>, name: string): TopicOutcome {
     if (outcome.kind === 'refused') return outcome.reason
     if (outcome.kind !== 'appended') return error(KafkaError.REQUEST_TIMED_OUT, givenUp(outcome))
+    return this.#changed(name)
+  }
+
+  #changed(name: string): TopicOutcome {
     this.#deps.engine.syncTopics()
     const topic = this.byName(name)
     if (topic === null) return error(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, 'The topic was deleted meanwhile.')

@@ -50,7 +50,10 @@ export function startCoordinators(
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
 ): Broker & { readonly coordinators: Coordinators } {
-  const topics = new Topics({ journal, engine, member, attached, config, env, log })
+  const plainStore = metered(main, env.clock, metrics.store.operation)
+  const isFull = (): boolean => watched.refusal?.error.kind === 'full'
+  const fullStore = { store: plainStore, checkpoints: tables.checkpoints, config, env, log, isFull }
+  const topics = new Topics({ journal, engine, member, attached, fullStore, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
   const acls = new AclStore(journal, env.clock)
   const quotaStore = new QuotaStore(journal, env.clock)
@@ -121,7 +124,7 @@ export function startCoordinators(
     proveEmpty: async topic =>
       proveEmpty(topic, await new LogBounds({ env, journal, topics, leaders, peers }).ofTopic(topic), tables, env.clock),
     deletedTopics: new DeletedTopics({
-      store: metered(main, env.clock, metrics.store.operation),
+      store: plainStore,
       journal,
       engine,
       attached,

@@ -1,14 +1,15 @@
 /** Accounts for the time that has passed since a backup: brokers delete records and topics by the current time. */
 import type { TopicRecord } from '../journal/entries.ts'
+import { firstDefaults } from '../journal/first-defaults.ts'
 import { isAttached } from '../journal/locations.ts'
 import type { JournalState } from '../journal/state.ts'
 import { TABLE_RETENTION_AS_TOPIC, retentionRuleOf, lastingConfigs, shortestLifeMs } from '../retention-rule.ts'
 import type { RetentionRule } from '../retention-rule.ts'
 
-/** The brokers' defaults are assumed, because a backup does not know their settings. */
+/** What is assumed where the record of a topic states nothing, because a backup does not know the settings of the brokers. */
 const usualConfigs: Readonly<Record<string, string>> = {
   'cleanup.policy': 'delete',
-  'retention.ms': String(7 * 86_400_000),
+  ...firstDefaults,
   'bayou.table.retention.ms': String(TABLE_RETENTION_AS_TOPIC),
 }
 const NAMED_MAX = 5
@@ -37,5 +38,7 @@ export function retentionWarning(topics: Iterable<TopicRecord>, ageMs: number): 
 }
 
 function retentionRuleOfTopic(topic: TopicRecord): RetentionRule {
-  return topic.internal || isAttached(topic) ? {} : retentionRuleOf(name => topic.configs[name] ?? usualConfigs[name] ?? '')
+  return topic.internal || isAttached(topic)
+    ? {}
+    : retentionRuleOf(name => topic.configs[name] ?? topic.inherited?.[name] ?? usualConfigs[name] ?? '')
 }

@@ -129,7 +129,17 @@ export async function restoreCluster(restore: Restore): Promise<RestoredErasures
     level,
     keptUpTo: 1,
     incarnations: new Map([
-      [version, { ...lane, host: { backup: backup.id, from: target.store.url }, startedMs: atMs, level, status: 'stopped', endpoints: [] }],
+      [
+        version,
+        {
+          ...lane,
+          host: { backup: backup.id, backupMs: String(Math.ceil(backup.atMs)), from: target.store.url },
+          startedMs: atMs,
+          level,
+          status: 'stopped',
+          endpoints: [],
+        },
+      ],
     ]),
     leaders: new Map([...internalBundles(old.leaders), ...[...storedTopics(old)].flatMap(bundlesOf)].map(bundle => [bundle, leadership])),
     topics: new Map(Array.from(old.topics, ([id, topic]) => [id, withoutToldEnds(topic)])),
@@ -231,7 +241,12 @@ export async function restoreTopic(
       const to = liveIncarnations(state).map(broker => broker.incarnation)
       return [
         ...raisesTo(state, clusterLevel),
-        { type: 'incarnation-started', brokerId: lane.brokerId, host: { backup: backup.id, topic: from }, level: clusterLevel },
+        {
+          type: 'incarnation-started',
+          brokerId: lane.brokerId,
+          host: { backup: backup.id, backupMs: String(Math.ceil(backup.atMs)), topic: from },
+          level: clusterLevel,
+        },
         { type: 'incarnation-serving', incarnation },
         { type: 'topic-created', topic, leader: incarnation, shardLeaders: shardIdsOf(topic).map(() => incarnation) },
         ...repeated.map(order => ({ type: 'erasure-begun' as const, ...begunOf(order) })),

@@ -65,6 +65,10 @@ export const editedAppId = 'bayou/edited'
 /** `txn.appId` whose version is that of the last commit that gave up lost files. */
 export const lostAppId = 'bayou/lost'
 
+/** The `txn.appId`s whose versions are the two numbers of the table's `Lateness` (`retained.ts`). */
+export const lateUntilAppId = 'bayou/late/until'
+export const lateByAppId = 'bayou/late/by'
+
 /** With a `lacks:` mark, the `txn.appId` which says that another program has rewritten a file with that mark. Its version is 1. */
 export const inheritedPrefix = 'bayou/inherited/'
 

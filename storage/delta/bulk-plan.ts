@@ -8,7 +8,7 @@ import { dayEndsOf } from './day-ends.ts'
 import { mergedBytesMax, weightOf } from './file-weight.ts'
 import { byBlock, isMergeable, planOf } from './merge-plan.ts'
 import type { MergePlan } from './merge-plan.ts'
-import { newestRecordMs } from './snapshot.ts'
+import { agesFromMs } from './retained.ts'
 import type { SnapshotView, TableFile } from './snapshot.ts'
 
 const MiB = 1024 * 1024
@@ -91,11 +91,11 @@ function* completeRuns(
   for (let at = 0; at < files.length;) {
     const run: TableFile[] = []
     let [width, bytes, payloadBytes, heldBytes, isFull] = [0, 0, 0, 0, false]
-    const lastMs = Math.max(expiresMs, newestRecordMs(files[at]!)) + spanMs
-    for (; !isFull && at < files.length && fits(files[at]!) && newestRecordMs(files[at]!) <= lastMs; at++) {
+    const lastMs = Math.max(expiresMs, agesFromMs(files[at]!)) + spanMs
+    for (; !isFull && at < files.length && fits(files[at]!) && agesFromMs(files[at]!) <= lastMs; at++) {
       const file = files[at]!
       run.push(file)
-      expiresMs = Math.max(expiresMs, newestRecordMs(file))
+      expiresMs = Math.max(expiresMs, agesFromMs(file))
       width = Math.max(width, widthOf(snapshot, file))
       bytes += weightOf(file)
       payloadBytes += Math.max(file.payloadBytes ?? 0, weightOf(file))

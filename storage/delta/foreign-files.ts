@@ -7,6 +7,8 @@ import { eachInSteps } from '../tasks/time-slices.ts'
 import type { Steps } from '../tasks/time-slices.ts'
 import type { Commit } from './actions.ts'
 import { parseStats } from './stats.ts'
+import { punctual } from './retained.ts'
+import type { Lateness } from './retained.ts'
 
 /** How a file came into the table. */
 export type FileOrigin =
@@ -55,6 +57,8 @@ export class ForeignFiles {
   readonly inheritedLacks = new Set<string>()
   /** Like `editedAt`, for a commit that gave up lost files. */
   lostAt = 0
+  /** Of the files that other programs have rewritten since the checkpoint. */
+  late: Lateness = punctual
   /**
    * Whether another program has rewritten a stale file: one whose rows lack typed values until a backfill. A checkpoint does not record
    * that, so the backfill must not wait for its next periodic check.

@@ -16,6 +16,7 @@ import { DeltaError } from './errors.ts'
 import { dataFileKey } from './snapshot.ts'
 import type { Snapshot, TableFile } from './snapshot.ts'
 import { encodeStats } from './stats.ts'
+import { retainedTags } from './retained.ts'
 
 /** What is missing from a new log beyond the files that are gone, for the warning. */
 export const mayLack = 'rows that other programs have written, and one of two files whose offsets interleave'
@@ -94,6 +95,10 @@ export function addOf(file: TableFile, slices: readonly FileSlice[]): AddFile {
   const { records, range, minTimestampMs, maxTimestampMs, nullValues, deletionVector } = file
   const hasStats = records !== undefined && range.kind === 'known' && file.nullOffsets === 0
   const timestamps = minTimestampMs === undefined || maxTimestampMs === undefined ? {} : { minTimestampMs, maxTimestampMs }
+  const tags = {
+    ...retainedTags({ size: file.objectBytes, modificationTime: file.modifiedMs }, file),
+    ...(slices.length >= 2 && { [slicesKey]: encodeSlices(slices) }),
+  }
   return {
     path: file.path,
     partitionValues: file.partitionValues,
@@ -113,6 +118,6 @@ export function addOf(file: TableFile, slices: readonly FileSlice[]): AddFile {
         ...(deletionVector !== null && { tightBounds: false }),
       }),
     }),
-    ...(slices.length < 2 ? {} : { tags: { [slicesKey]: encodeSlices(slices) } }),
+    ...(Object.keys(tags).length > 0 && { tags }),
   }
 }

@@ -15,7 +15,7 @@
  */
 import { dayEndsOf } from './day-ends.ts'
 import { mergedBytesMax, weightOf } from './file-weight.ts'
-import { newestRecordMs } from './snapshot.ts'
+import { agesFromMs } from './retained.ts'
 import { isOwnDataFile } from '../paths.ts'
 import type { SnapshotView, TableFile } from './snapshot.ts'
 
@@ -176,7 +176,7 @@ function* runs(
   for (const file of files) {
     if (file.range.kind !== 'known') continue
     const fits = weightOf(file) <= most.limit && most.isReserved?.(file) !== true && isMergeable(file)
-    expiresMs = Math.max(expiresMs, newestRecordMs(file))
+    expiresMs = Math.max(expiresMs, agesFromMs(file))
     const isTooFar = run.length > 0 && (expiresMs - firstExpiresMs > most.spanMs || most.dayEnds.has(run.at(-1)!))
     payloadBytes += file.payloadBytes ?? 0
     if (

@@ -34,6 +34,7 @@ export class SliceView implements Required<TableFile> {
   get partition(): TableFile['partition'] { return this.#number(sliceFields.partition) }
   get isShared(): TableFile['isShared'] { return true }
   get payloadBytes(): TableFile['payloadBytes'] { return undefined }
+  get recordBytes(): TableFile['recordBytes'] { return this.#number(sliceFields.payloadBytes) }
   get records(): TableFile['records'] { return this.#number(sliceFields.rows) }
   get range(): TableFile['range'] { return { kind: 'known', first: this.first, last: this.last } }
   get nullValues(): TableFile['nullValues'] { return this.#number(sliceFields.nullValues) }
@@ -52,6 +53,7 @@ export class SliceView implements Required<TableFile> {
   get objectBytes(): TableFile['objectBytes'] { return this.#of.file.objectBytes }
   get expansion(): TableFile['expansion'] { return this.#of.file.expansion }
   get modifiedMs(): TableFile['modifiedMs'] { return this.#of.file.modifiedMs }
+  get arrivedMs(): TableFile['arrivedMs'] { return this.#of.file.arrivedMs }
   get nullOffsets(): TableFile['nullOffsets'] { return this.#of.file.nullOffsets }
   get nullTimestamps(): TableFile['nullTimestamps'] { return this.#of.file.nullTimestamps }
   get columnStats(): TableFile['columnStats'] { return this.#of.file.columnStats }

@@ -24,6 +24,7 @@ import type { FileOrigin } from './foreign-files.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { Ranged } from './offset-index.ts'
 import { RemovedBytes } from './removed-bytes.ts'
+import { arrivedMsOf, recordBytesOf, withLatenessOf } from './retained.ts'
 import { SharedFiles } from './shared-files.ts'
 import type { PartitionSpan } from './shared-files.ts'
 import { packStats } from './column-stats.ts'
@@ -51,12 +52,6 @@ export function sharingColumnStats(fileByKey: (key: string) => TableFile | undef
 export const stepBytes = 128 * 1024
 /** About the size of an add action without statistics and tags. */
 const addBytes = 150
-
-/** When the newest record of a file was made, Unix milliseconds. Records without timestamps are as old as their file. */
-export function newestRecordMs(file: TableFile): number {
-  const { maxTimestampMs } = file
-  return maxTimestampMs === undefined || maxTimestampMs < 0 ? file.modifiedMs : maxTimestampMs
-}
 
 /** Statistics that the log lacks and that were read from the file itself. */
 export type FoundInFile = Partial<Pick<TableFile, 'records' | 'nullOffsets' | 'minTimestampMs' | 'maxTimestampMs'>> & {
@@ -244,6 +239,9 @@ export class Snapshot implements SnapshotView {
     yield* eachInSteps(removes, ({ path, dataChange }) => dataChange && !this.hasFile(path) && keys.push(decodePath(path)))
     this.foreign.noteMissed({ version, keys })
     if (removes.some(({ dataChange }) => dataChange)) this.foreign[isEdit(commit) ? 'editedAt' : 'lostAt'] = version
+    yield* eachInSteps(commit.adds.length === 0 ? [] : removes, remove => {
+      this.foreign.late = withLatenessOf(this.foreign.late, this.liveFile(remove))
+    })
     const isStale = this.#metadata === undefined ? null : stalenessOf(this.#metadata)
     let hasStaleRows = false
     if (isStale !== null) yield* eachInSteps(removes, remove => (hasStaleRows ||= isStale(this.liveFile(remove))))
@@ -623,6 +621,8 @@ function tableFile(add: AddFile, stats: ReadStats, addedAt: number, columnStatsO
     objectBytes: add.size,
     expansion: expansionOf(add),
     modifiedMs: add.modificationTime,
+    arrivedMs: arrivedMsOf(add),
+    recordBytes: recordBytesOf(add),
     records: stats.records,
     nullOffsets: stats.nullOffsets,
     nullValues: stats.nullValues,

@@ -28,6 +28,10 @@ export interface TableFile {
   /** How many times larger the decoded rows are than the file. Only set if the ratio is unusually high (`file-weight.ts`). */
   readonly expansion?: number | undefined
   readonly modifiedMs: number
+  /** When its last record arrived. Only set if that was before `modifiedMs` (`retained.ts`). */
+  readonly arrivedMs?: number | undefined
+  /** Uncompressed bytes of the keys, values and headers of one partition. May be absent unless they are fewer than `bytes`. */
+  readonly recordBytes?: number | undefined
   readonly records: number | undefined
   /** Number of rows without an offset, which other writers appended; undefined if it is not known. Consumers do not see them. */
   readonly nullOffsets: number | undefined

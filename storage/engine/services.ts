@@ -18,6 +18,7 @@ import { LostTables } from '../shard/repair/lost-tables.ts'
 import type { RepairDependencies } from '../shard/repair/repaired-shard.ts'
 import type { ShardServices } from '../shard/shard-services.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
+import type { LaneId } from '../lane/types.ts'
 
 /** Tables that are created at once: each takes two requests to the store. */
 const CREATIONS_AT_ONCE = 32
@@ -49,6 +50,8 @@ export function createServices(deps: EngineDependencies, engine: OfEngine): Shar
   const layouts = new SchemaLayouts({ lookup: schemas, patience, jobs: schemaJobs, warn })
   const appended = { ...flushing, layouts, observer: observer.appended, warn, slots: new Slots(HAND_OVERS_AT_ONCE) }
   const polls = new TablePolls(env.clock, options.tablePollsPerSecond ?? POLLS_PER_SECOND, scope, options.untouchedTablePollMs)
+  const restoredFromMs = ({ incarnation }: LaneId): number | undefined =>
+    Number(journal.state.incarnations.get(incarnation)?.host['backupMs']) || undefined
   const repair = { env, store, parquet, files, appended, lanes, warn, signal: scope.signal }
   return {
     ...engine,
@@ -71,7 +74,7 @@ export function createServices(deps: EngineDependencies, engine: OfEngine): Shar
     endRefreshes: new EndRefreshes(env.clock, polls),
     lostTables: new LostTables(repair),
     creations: new Slots(CREATIONS_AT_ONCE),
-    flush: { ...flushing, files, queue, slots: new Slots(options.flush.topicsAtOnce) },
+    flush: { ...flushing, files, queue, slots: new Slots(options.flush.topicsAtOnce), restoredFromMs },
     committedFiles: { ...flushing, scope, cache: new CommittedFileCache() },
     widening: { ...flushing, observer },
     maintenance: {

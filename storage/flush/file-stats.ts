@@ -3,8 +3,10 @@ import { encodeStats } from '../delta/stats.ts'
 import type { AddFile, PartitionValues } from '../delta/actions.ts'
 import { encodePath } from '../delta/actions.ts'
 import { weightTags } from '../delta/file-weight.ts'
+import { retainedTags } from '../delta/retained.ts'
 import { levelTags } from '../old-formats/faulty-files.ts'
 import { encodeSlices, slicesKey } from '../parquet/file-slices.ts'
+import { rowBytes } from '../parquet/row-group-sizes.ts'
 import type { WrittenFile } from '../parquet/topic-file-writer.ts'
 import { typingKey } from '../values/auto/marks.ts'
 
@@ -23,10 +25,20 @@ export function fileStats(file: WrittenFile): string {
   })
 }
 
-/** The add action of a file. `path` is relative to the table, as in the store; `modifiedMs` are Unix milliseconds. */
-export function addOfFile(path: string, partitionValues: PartitionValues, bytes: number, modifiedMs: number, file: WrittenFile): AddFile {
+/** The add action of a file. `path` is relative to the table, as in the store; the times are Unix milliseconds. */
+export function addOfFile(
+  path: string,
+  partitionValues: PartitionValues,
+  bytes: number,
+  modifiedMs: number,
+  file: WrittenFile,
+  arrivedMs = modifiedMs,
+): AddFile {
+  // The slices of a shared file state the bytes of its records.
+  const recordBytes = file.slices.length < 2 ? file.unpackedBytes - file.rows * rowBytes : undefined
   const tags = {
     ...(file.slices.length < 2 ? {} : { [slicesKey]: encodeSlices(file.slices) }),
+    ...retainedTags({ size: bytes, modificationTime: modifiedMs }, { arrivedMs, recordBytes }),
     ...weightTags(bytes, file.unpackedBytes),
     ...(file.nullTemplates !== undefined && levelTags),
     ...(file.marks !== undefined && { [typingKey]: file.marks }),

@@ -9,7 +9,7 @@
 import { encodePath } from '../delta/actions.ts'
 import type { AddFile } from '../delta/actions.ts'
 import type { TableChange } from '../delta/change.ts'
-import type { Env } from '../env.ts'
+import type { LaneId } from '../lane/types.ts'
 import { firstShardId } from '../journal/shards.ts'
 import { LaneObjectMissingError } from '../lane/read-batches.ts'
 import { StoreError } from '../objects/object-store.ts'
@@ -28,7 +28,7 @@ import type { DataFiles, WrittenFile } from './data-files.ts'
 import { addOfFile } from './file-stats.ts'
 import type { FlushObserver } from './flush-observer.ts'
 import { isProgress, planFlush, planUpTo } from './flush-plan.ts'
-import type { FlushPlan } from './flush-plan.ts'
+import type { FlushPlan, PlannedRun } from './flush-plan.ts'
 import { JointCommits } from './joint-commits.ts'
 import type { JointCalls, Part } from './joint-commits.ts'
 import { runRound } from './rounds.ts'
@@ -59,6 +59,8 @@ export interface FlusherDependencies extends RoundsDependencies {
   readonly slots: Slots
   readonly options: FlusherOptions
   readonly observer: FlushObserver
+  /** For a lane that a restore has written: the time of its backup, by which its batches had arrived. */
+  readonly restoredFromMs?: (lane: LaneId) => number | undefined
 }
 
 export interface FlusherOptions {
@@ -261,7 +263,7 @@ export class Flusher {
       const prepared = ahead ?? (await this.#prepare(plan))
       if (ahead !== null) this.#writeAhead(plan)
       await this.#widen(prepared)
-      const change = changeOf(prepared, shard, env)
+      const change = changeOf(prepared, shard, this.#deps)
       this.#isCommitting = true
       const joint = await this.#joint.handIn(change)
       const unused = joint === 'alone' ? prepared.files : []
@@ -360,7 +362,7 @@ export class Flusher {
     if (shard.scope.isClosed) await this.#deps.files.discard(shard, prepared.files)
     assertLed(shard)
     this.#staged = { ...prepared, commitId, startedMs }
-    return { ...contentOf(prepared, shard, this.#deps.env), isProgress: hasProgress }
+    return { ...contentOf(prepared, shard, this.#deps), isProgress: hasProgress }
   }
 
   async #widen({ files }: Prepared): Promise<void> {
@@ -478,14 +480,17 @@ function sumOfEnds({ logs }: FlushedShard): number {
   return logs.reduce((sum, { tableEnd }) => sum + tableEnd, 0)
 }
 
-function changeOf(prepared: Prepared, shard: FlushedShard, env: Env): TableChange {
+function changeOf(prepared: Prepared, shard: FlushedShard, deps: FlusherDependencies): TableChange {
   const endOffsets = shard.isSplit ? undefined : endOffsetsOf(shard, prepared.plan)
-  return { commitId: env.uuid(), operation: 'STREAMING UPDATE', removes: [], endOffsets, ...contentOf(prepared, shard, env) }
+  return { commitId: deps.env.uuid(), operation: 'STREAMING UPDATE', removes: [], endOffsets, ...contentOf(prepared, shard, deps) }
 }
 
-function contentOf({ plan, txns, files }: Prepared, shard: FlushedShard, env: Env): Part {
+function contentOf({ plan, txns, files }: Prepared, shard: FlushedShard, { env, restoredFromMs }: FlusherDependencies): Part {
+  const nowMs = env.clock.now()
+  const arrivalOf = ({ run: { batches } }: PlannedRun): number =>
+    batches.length === 0 ? 0 : (restoredFromMs?.(batches.lane(batches.length - 1)) ?? nowMs)
   return {
-    adds: addActions(files, env.clock.now()),
+    adds: addActions(files, nowMs, ({ runs }) => runs.reduce((last, run) => Math.max(last, arrivalOf(run)), 0)),
     txns: Array.from(plan.ends, ([log, to]) => ({ appId: appIdOf(shard, log), from: txns.get(log) ?? null, to })).concat(
       gapsOf(shard, plan),
     ),
@@ -493,8 +498,14 @@ function contentOf({ plan, txns, files }: Prepared, shard: FlushedShard, env: En
   }
 }
 
-export function addActions(files: readonly WrittenFile[], nowMs: number): AddFile[] {
-  return files.map(({ path, layout, runs, bytes, encoded }) =>
-    addOfFile(path, layout.partitionValues(runs[0]!.log.partition), bytes, nowMs, encoded),
-  )
+/** `arrivalOf` returns when the last record of a file arrived. */
+export function addActions(
+  files: readonly WrittenFile[],
+  nowMs: number,
+  arrivalOf: (file: WrittenFile) => number = () => nowMs,
+): AddFile[] {
+  return files.map(file => {
+    const { path, layout, runs, bytes, encoded } = file
+    return addOfFile(path, layout.partitionValues(runs[0]!.log.partition), bytes, nowMs, encoded, arrivalOf(file))
+  })
 }

@@ -12,7 +12,7 @@
  * - The newest row of a partition always stays, even if it is an old tombstone: programs read the record before the end offset to learn
  *   that they are at the end.
  */
-import { newestRecordMs } from '../delta/snapshot.ts'
+import { newestRecordMs } from '../delta/retained.ts'
 import type { TableFile } from '../delta/snapshot.ts'
 import type { CompactionConfig, SegmentConfig } from '../partition/types.ts'
 import { isOwnDataFile } from '../paths.ts'

@@ -2,7 +2,8 @@
  * Retention (`retention.ms`, `retention.bytes`). Kafka deletes whole segments from the beginning of a log. Here the unit is the data file:
  * the log start moves to the first offset to keep, and `jobs/log-start-deletion.ts` removes the rows below it from the table.
  */
-import { newestRecordMs } from '../delta/snapshot.ts'
+import { agesFromMs, latenessOf, retainedBytes, timestampsBeforeMs } from '../delta/retained.ts'
+import type { Lateness } from '../delta/retained.ts'
 import type { TableFile } from '../delta/snapshot.ts'
 import { retentionLimits } from '../retention-rule.ts'
 import type { RetentionLimits } from '../retention-rule.ts'
@@ -18,7 +19,6 @@ import { keepsFiles } from './keeping.ts'
 import type { TableMaintenance } from './table-maintenance.ts'
 
 export interface RetainedShard extends MaintainedShard {
-  readonly config: MaintainedShard['config'] & { readonly flushIntervalMs: number }
   readonly maintenance: Pick<TableMaintenance, 'trim'>
 }
 
@@ -32,13 +32,6 @@ export interface RetentionDependencies {
   }
 }
 
-/** What a check has deleted in one partition. */
-interface Expiry {
-  readonly offsets: number
-  /** Records that had been written recently, with timestamps that had expired already. */
-  readonly newlyWritten: number
-}
-
 const TABLES_AT_ONCE = 4
 /** The log starts of one write all move in one turn of the event loop. */
 const PARTITIONS_AT_ONCE = 4096
@@ -46,8 +39,6 @@ const PARTITIONS_AT_ONCE = 4096
 /** Applies the retention of topics, whenever `check` is called. */
 export class Retention {
   readonly #deps: RetentionDependencies
-  /** Topics that have had the warning about records with old timestamps. */
-  readonly #warned = new WeakSet<RetainedShard>()
   /** Shards whose maintenance has been started, or need not be. */
   readonly #prepared = new WeakSet<RetainedShard>()
   /** For each file of another program: the time before which its records have been deleted already. Unix milliseconds. */
@@ -94,7 +85,7 @@ export class Retention {
     const slots = new Slots(PARTITIONS_AT_ONCE)
     const finished: Promise<void>[] = []
     for (const shard of shards) {
-      const checks: Promise<Expiry | null>[] = []
+      const checks: Promise<number>[] = []
       for (const log of shard.logs) {
         await slots.enter()
         if (timeSlice.isOver) await timeSlice.next()
@@ -108,12 +99,9 @@ export class Retention {
     await Promise.all(finished)
   }
 
-  #finish(shard: RetainedShard, results: readonly (Expiry | null)[]): void {
-    const expiries = results.filter(expiry => expiry !== null)
-    const sumOf = (field: keyof Expiry): number => expiries.reduce((sum, expiry) => sum + expiry[field], 0)
-    if (expiries.length > 0)
-      this.#deps.observer.info('old records deleted', { topic: shard.name, partitions: expiries.length, offsets: sumOf('offsets') })
-    if (sumOf('newlyWritten') > 0) this.#warnOfOldTimestamps(shard, sumOf('newlyWritten'))
+  #finish(shard: RetainedShard, deleted: readonly number[]): void {
+    const [partitions, offsets] = [deleted.filter(count => count > 0).length, deleted.reduce((sum, count) => sum + count, 0)]
+    if (partitions > 0) this.#deps.observer.info('old records deleted', { topic: shard.name, partitions, offsets })
     // Also finishes deletions that an earlier process or check did not.
     shard.maintenance.trim()
   }
@@ -127,25 +115,21 @@ export class Retention {
     return config.isMirror === true ? null : retentionLimits(config, this.#deps.maintenance.env.clock.now())
   }
 
-  /** Returns null if the log start stays. */
-  async #checkPartition(shard: RetainedShard, log: MaintainedLog): Promise<Expiry | null> {
+  /** Returns by how many offsets the log start has moved. */
+  async #checkPartition(shard: RetainedShard, log: MaintainedLog): Promise<number> {
     if (shard.table.snapshot.misleadsReaders && this.#limitsOf(shard) !== null) await shard.table.repaired()
     const { partition, logStartOffset, flushedOffset, unflushedBytes } = log
     const limits = this.#limitsOf(shard)
-    if (limits === null) return null
-    const files = decisiveFiles(shard.table.snapshot.filesFrom(partition, logStartOffset), limits)
-    const { expiredBeforeMs } = limits
+    if (limits === null) return 0
+    const late = latenessOf(shard.table.snapshot)
+    const files = decisiveFiles(shard.table.snapshot.filesFrom(partition, logStartOffset), limits, late)
     const start =
-      retainedFrom({ files, logStartOffset, flushedOffset, unflushedBytes }, limits) ??
+      retainedFrom({ files, logStartOffset, flushedOffset, unflushedBytes, late }, limits) ??
       (await this.#retainedWithinFile(shard, log, files, limits)) ??
       (await this.#retainedAfterSpanned(shard, log, limits))
-    if (start === null) return null
+    if (start === null) return 0
     await this.#deps.deleteRecords(shard.topicId, partition, start)
-    const newlyWritten = files
-      .filter(file => file.first >= logStartOffset && file.last < start)
-      .filter(file => expiredBeforeMs !== null && file.modifiedMs >= expiredBeforeMs && hasArrivedExpired(file, shard))
-      .reduce((sum, file) => sum + (file.records ?? file.last + 1 - file.first), 0)
-    return { offsets: start - logStartOffset, newlyWritten }
+    return start - logStartOffset
   }
 
   /**
@@ -159,12 +143,14 @@ export class Retention {
     { expiredBeforeMs }: RetentionLimits,
   ): Promise<Offset | null> {
     if (expiredBeforeMs === null) return null
-    const file = files.find(one => one.last >= log.logStartOffset && newestRecordMs(one) >= expiredBeforeMs)
+    const late = latenessOf(shard.table.snapshot)
+    const file = files.find(one => one.last >= log.logStartOffset && agesFromMs(one, late) >= expiredBeforeMs)
     if (file === undefined || isOwnDataFile(file.path)) return null
     const oldestMs = this.#expiredBefore.get(file) ?? file.minTimestampMs ?? -1
-    if (oldestMs < 0 || oldestMs >= expiredBeforeMs - shard.config.segment.ms) return null
-    const young = await log.offsetForTimestamp(expiredBeforeMs)
-    this.#expiredBefore.set(file, expiredBeforeMs)
+    const beforeMs = timestampsBeforeMs(expiredBeforeMs, late)
+    if (oldestMs < 0 || oldestMs >= beforeMs - shard.config.segment.ms) return null
+    const young = await log.offsetForTimestamp(beforeMs)
+    this.#expiredBefore.set(file, beforeMs)
     const start = Math.min(young?.offset ?? 0, file.last + 1, log.flushedOffset)
     return start > log.logStartOffset ? start : null
   }
@@ -175,7 +161,8 @@ export class Retention {
    */
   async #retainedAfterSpanned(shard: RetainedShard, log: MaintainedLog, { expiredBeforeMs }: RetentionLimits): Promise<Offset | null> {
     if (expiredBeforeMs === null) return null
-    const spanned = spannedExpired(shard.table.snapshot.filesFrom(log.partition, log.logStartOffset), expiredBeforeMs)
+    const { snapshot } = shard.table
+    const spanned = spannedExpired(snapshot.filesFrom(log.partition, log.logStartOffset), expiredBeforeMs, latenessOf(snapshot))
     if (spanned === null || (this.#heldByMs.get(spanned.by) ?? -1) >= expiredBeforeMs) return null
     const young = await log.offsetForTimestamp(expiredBeforeMs)
     if (young === null) return null
@@ -183,39 +170,14 @@ export class Retention {
     const start = Math.min(young.offset, spanned.end, log.flushedOffset)
     return start > log.logStartOffset ? start : null
   }
-
-  /**
-   * Warns once per topic. As in Kafka, records with old timestamps are deleted minutes after they were written, which surprises users who
-   * load history.
-   */
-  #warnOfOldTimestamps(shard: RetainedShard, records: number): void {
-    if (this.#warned.has(shard)) return
-    this.#warned.add(shard)
-    const { retention, tableRetentionMs } = shard.config
-    const place =
-      tableRetentionMs === undefined ? 'from the topic and its table' : 'from the topic (bayou.table.retention.ms keeps them in its table)'
-    this.#deps.observer.warn(
-      `records were deleted ${place} soon after they were written, because their timestamps are older than retention.ms; ` +
-        'set retention.ms to -1 to keep history, or bayou.table.retention.ms to keep it in the table alone',
-      { topic: shard.name, records, 'retention.ms': retention?.ms },
-    )
-  }
-}
-
-/** Ordinary records can be this much older than `retention.ms` when they are flushed or merged, because retention is checked only at times. */
-const OVERDUE_MS = 15 * 60_000
-
-/** Whether the records were past `retention.ms` when they were written. A file is always younger than its records, by days after merges. */
-function hasArrivedExpired(file: TableFile, { config }: RetainedShard): boolean {
-  return file.modifiedMs - newestRecordMs(file) > (config.retention?.ms ?? Infinity) + config.flushIntervalMs + OVERDUE_MS
 }
 
 /** A limit of bytes needs all files of a partition. A limit of time needs only those up to the first one that has not expired. */
-function decisiveFiles(all: Iterable<TableFile>, { bytesMax, expiredBeforeMs }: RetentionLimits): TableFile[] {
+function decisiveFiles(all: Iterable<TableFile>, { bytesMax, expiredBeforeMs }: RetentionLimits, late: Lateness): TableFile[] {
   const files: TableFile[] = []
   for (const file of all) {
     files.push(file)
-    if (bytesMax === null && newestRecordMs(file) >= (expiredBeforeMs ?? -Infinity)) break
+    if (bytesMax === null && agesFromMs(file, late) >= (expiredBeforeMs ?? -Infinity)) break
   }
   return files
 }
@@ -224,13 +186,17 @@ function decisiveFiles(all: Iterable<TableFile>, { bytesMax, expiredBeforeMs }: 
  * Returns the end of the expired files that begin within the first younger file, and that file. Returns null unless they have more bytes than
  * the files that their deletion would cut. `files` are by first offset.
  */
-function spannedExpired(files: Iterable<TableFile>, expiredBeforeMs: number): { readonly by: TableFile; readonly end: Offset } | null {
+function spannedExpired(
+  files: Iterable<TableFile>,
+  expiredBeforeMs: number,
+  late: Lateness,
+): { readonly by: TableFile; readonly end: Offset } | null {
   let by: TableFile | undefined
   let [end, gainedBytes] = [0, 0]
   let spanned = null
   for (const file of files) {
     if (by !== undefined && file.first > by.last) break
-    if (newestRecordMs(file) >= expiredBeforeMs) {
+    if (agesFromMs(file, late) >= expiredBeforeMs) {
       const oldestMs = file.minTimestampMs ?? -1
       // A search by time does not find records without a timestamp.
       if (oldestMs < 0 || oldestMs >= expiredBeforeMs || (file.nullTimestamps ?? 0) > 0) break
@@ -252,6 +218,7 @@ export interface RetainedPartition {
   readonly flushedOffset: Offset
   /** Bytes of the partition that are not in the table yet. */
   readonly unflushedBytes: number
+  readonly late?: Lateness
 }
 
 /** The offset that the log should begin at, or null if it should stay as it is. Pure. */
@@ -259,15 +226,15 @@ export function retainedFrom(partition: RetainedPartition, limits: RetentionLimi
   const { logStartOffset, flushedOffset } = partition
   // Files whose offsets are still unknown are ignored: they cannot be read, not even by consumers.
   const files = partition.files.filter(file => file.range.kind === 'known' && file.last >= logStartOffset)
-  let bytes = files.reduce((sum, file) => sum + file.bytes, partition.unflushedBytes)
+  let bytes = files.reduce((sum, file) => sum + retainedBytes(file), partition.unflushedBytes)
   let kept = 0
   let end = logStartOffset
   for (; kept < files.length; kept++) {
     const file = files[kept]!
-    const tooOld = limits.expiredBeforeMs !== null && newestRecordMs(file) < limits.expiredBeforeMs
-    const tooMuch = limits.bytesMax !== null && bytes - file.bytes >= limits.bytesMax
+    const tooOld = limits.expiredBeforeMs !== null && agesFromMs(file, partition.late) < limits.expiredBeforeMs
+    const tooMuch = limits.bytesMax !== null && bytes - retainedBytes(file) >= limits.bytesMax
     if (!tooOld && !tooMuch) break
-    bytes -= file.bytes
+    bytes -= retainedBytes(file)
     end = Math.max(end, file.last + 1)
   }
   // Files that other writers rewrote may overlap. The log start must not cut off a part of a file that stays.

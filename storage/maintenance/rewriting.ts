@@ -120,7 +120,7 @@ export function rangesOf(table: DeltaTable, file: TableFile, store: ObjectStore,
 
 /**
  * Writes a data file. `partition` is that of its first row. Returns null if it has no rows. `modifiedMs` is the modification time for the
- * Delta log, from which the retention of records without timestamps and of tombstones counts. Throws StoreError.
+ * Delta log, from which the retention of tombstones counts. `arrivedMs` is when its last record arrived. Throws StoreError.
  */
 export async function writeFile(
   table: DeltaTable,
@@ -128,13 +128,14 @@ export async function writeFile(
   written: WrittenFile,
   modifiedMs: number,
   { env, store }: RewritingDependencies,
+  arrivedMs = modifiedMs,
 ): Promise<NewFile | null> {
   const { parquet } = written
   if (parquet === null) return null
   const { layout } = table.snapshot
   const path = layout.dataFilePath(partition, written.minOffset, env.uuid())
   await store.put(`${table.location}/${path}`, parquet)
-  return { add: addOfFile(path, layout.partitionValues(partition), bodyBytes(parquet), modifiedMs, written), parquet }
+  return { add: addOfFile(path, layout.partitionValues(partition), bodyBytes(parquet), modifiedMs, written, arrivedMs), parquet }
 }
 
 /**

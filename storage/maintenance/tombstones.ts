@@ -7,7 +7,8 @@
  * partitions.
  */
 import { weightOf } from '../delta/file-weight.ts'
-import { dataFileKey, newestRecordMs } from '../delta/snapshot.ts'
+import { newestRecordMs } from '../delta/retained.ts'
+import { dataFileKey } from '../delta/snapshot.ts'
 import type { TableFile } from '../delta/snapshot.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import { KeyOffsets } from '../parquet/key-offsets.ts'

@@ -45,8 +45,11 @@ test('a summary has the size, the end and the limits of a topic', async () => {
   const compacted = await newTopic(api, 1, { 'cleanup.policy': 'compact' })
   await produce(api, topic, ['a', 'b', 'c'], 1)
   await api.call('DELETE /topics/:topic/records', { topic, partition: 1, before: 1 })
-  const [{ bytes, ...filled }, empty] = (await api.call('POST /topic-summaries', { topics: [topic, 'missing', compacted] })).topics
+  const [{ bytes, growthBytesPerDay, ...filled }, empty] = (
+    await api.call('POST /topic-summaries', { topics: [topic, 'missing', compacted] })
+  ).topics
   assert.ok(bytes > 0)
+  assert.deepEqual([growthBytesPerDay, empty.growthBytesPerDay], [null, null])
   assert.deepEqual(filled, {
     name: topic,
     kind: 'plain',

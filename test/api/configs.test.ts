@@ -156,7 +156,7 @@ describe('DescribeConfigs of a topic', () => {
     assert.deepEqual([inherited.value, inherited.configSource], ['123456789', STATIC])
     assert.deepEqual(inherited.synonyms, [
       { name: 'log.retention.ms', value: '123456789', source: STATIC },
-      { name: 'log.retention.ms', value: '604800000', source: DEFAULT },
+      { name: 'log.retention.ms', value: '-1', source: DEFAULT },
     ])
   })
 
@@ -196,7 +196,7 @@ describe('DescribeConfigs of the broker', () => {
     assert.deepEqual([partitions.value, partitions.configSource, partitions.readOnly], ['7', STATIC, true])
     assert.deepEqual(partitions.synonyms, [
       { name: 'num.partitions', value: '7', source: STATIC },
-      { name: 'num.partitions', value: '4', source: DEFAULT },
+      { name: 'num.partitions', value: '1', source: DEFAULT },
     ])
     const auto = find('auto.create.topics.enable')
     assert.deepEqual([auto.value, auto.configSource, auto.configType], ['true', DEFAULT, 1])

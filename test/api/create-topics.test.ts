@@ -76,7 +76,7 @@ describe('CreateTopics', () => {
     for (const version of [3, 7]) {
       const [created] = await create([{ numPartitions: -1, replicationFactor: -1 }], { version })
       isError(created?.errorCode, 'NONE')
-      if (version >= 5) assert.deepEqual([created?.numPartitions, created?.replicationFactor], [4, 1])
+      if (version >= 5) assert.deepEqual([created?.numPartitions, created?.replicationFactor], [1, 1])
     }
   })
 

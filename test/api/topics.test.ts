@@ -117,14 +117,14 @@ describe('Metadata', () => {
       'it is there',
       async () => (await metadata(subject.client, [{ name }], { allowAutoTopicCreation: true })).topics[0]?.errorCode === 0,
     )
-    assert.equal((await metadata(subject.client, [{ name }])).topics[0]?.partitions.length, 4)
+    assert.equal((await metadata(subject.client, [{ name }])).topics[0]?.partitions.length, 1)
   })
 
   test('before v4 the client allows it by asking; created by many at once, it is one topic', onlyHere, async () => {
     const name = freshName('auto')
     const clients = await Promise.all(Array.from({ length: 4 }, () => subject.connect()))
     const answers = await Promise.all(clients.map(client => client.send(Metadata, 1, { topics: [{ name }] })))
-    for (const { topics } of answers) assert.deepEqual([topics[0]?.errorCode, topics[0]?.partitions.length], [0, 4])
+    for (const { topics } of answers) assert.deepEqual([topics[0]?.errorCode, topics[0]?.partitions.length], [0, 1])
     assert.equal((await metadata(subject.client, null)).topics.filter(topic => topic.name === name).length, 1)
   })
 

@@ -16,7 +16,7 @@ import { openStore } from '../../storage/objects/open-store.ts'
 import { deltaCommitKey, schemaLogKey } from '../../storage/paths.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { bayou, fails, output } from '../cli/support.ts'
-import { eventually, patiently, startTestBroker } from '../support/broker.ts'
+import { clockBehind, eventually, patiently, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import type { EmbeddedBroker } from '../support/embedded-broker.ts'
@@ -26,7 +26,10 @@ const work = mkdtempSync(join(tmpdir(), 'bayou-backups-'))
 after(() => rmSync(work, { recursive: true }))
 const NEVER = ['--table-flush-interval-ms', '3600000']
 
-const optionsOf = (name: string, args: string[]) => ({ store: join(work, name), args: ['--sql-timeout-ms', '150000', ...args] })
+const optionsOf = (name: string, args: string[]) => ({
+  store: join(work, name),
+  args: ['--num-partitions=4', '--sql-timeout-ms', '150000', ...args],
+})
 
 async function serve(t: TestContext, name: string, args: string[] = []): Promise<EmbeddedBroker> {
   const broker = await startEmbeddedBroker(optionsOf(name, args))
@@ -304,6 +307,25 @@ test('a restore warns of records that have expired since the backup, or keeps th
   await patiently('retention', async () => (await recordsOf(restored, 'new')).length === 0)
   for (const topic of ['brief', 'usual']) assert.equal((await recordsOf(restored, topic)).length, 1)
   assert.ok((await keptUntil(restored)) > before)
+})
+
+test('a restore does not renew the age of records, whether they were flushed or not', async t => {
+  const old = await startTestBroker({ ...optionsOf('aged', NEVER), env: clockBehind(7_200_000) })
+  t.after(() => old.kill())
+  await on(old, 'topics create hourly --partitions 1 --config retention.ms=3600000')
+  const now = Date.now
+  const clock = t.mock.method(Date, 'now', () => now() - 7_200_000)
+  await on(old, 'produce usual', 'one\n')
+  let sent = 0
+  await eventually('a backup with a record that is not flushed', async () => {
+    await on(old, 'produce hourly', `${++sent}\n`)
+    return existsSync(join(work, 'taged/backups', (await json('create @taged --store @aged')).id, 'batches/0'))
+  })
+  clock.mock.restore()
+  await json('restore @taged --store @aged2')
+  const restored = await serve(t, 'aged2', ['--log-retention-check-interval-ms', '50', '--table-flush-interval-ms', '50'])
+  await patiently('retention', async () => (await recordsOf(restored, 'hourly')).length === 0)
+  assert.equal((await recordsOf(restored, 'usual')).length, 1)
 })
 
 test('no broker starts on a restore that has broken off, and only the same backup goes on there', async t => {

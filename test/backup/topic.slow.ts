@@ -20,7 +20,10 @@ after(async () => {
 
 async function serve(name: string, ...args: string[]) {
   brokers.push(
-    await startEmbeddedBroker({ store: join(work, name), args: ['--table-value-format', 'auto', '--sql-timeout-ms', '150000', ...args] }),
+    await startEmbeddedBroker({
+      store: join(work, name),
+      args: ['--num-partitions=4', '--table-value-format', 'auto', '--sql-timeout-ms', '150000', ...args],
+    }),
   )
   return brokers.at(-1)!
 }

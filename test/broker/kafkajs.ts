@@ -6,7 +6,15 @@ import { eventually } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 
 process.env['KAFKAJS_NO_PARTITIONER_WARNING'] = '1'
-export const fast = ['--group-initial-rebalance-delay-ms', '0', '--table-flush-interval-ms', '100', '--lane-checkpoint-interval-ms', '200']
+export const fast = [
+  '--num-partitions=4',
+  '--group-initial-rebalance-delay-ms',
+  '0',
+  '--table-flush-interval-ms',
+  '100',
+  '--lane-checkpoint-interval-ms',
+  '200',
+]
 
 export function client(broker: TestBroker, retries = 300): Kafka {
   return new Kafka({

@@ -49,6 +49,15 @@ test('a month is priced by cause, from the metrics of a broker, from its store, 
   assert.match(both.out, /^From \d+ (seconds|minutes) of requests and \d+ objects\./)
 })
 
+test('the growth of topics without a retention limit is priced', async () => {
+  const { client, broker } = subject
+  await produceOk(client, await createTopic(client), batchOf(['a']))
+  assert.match(
+    (await cost('--url', broker.http)).out,
+    /^Topics without a retention limit grow by \d\S* k?B a day, which raises the bill by \$0\.00/m,
+  )
+})
+
 test('the settings that would save most are named, with what they would save', () => {
   const lane = { cause: 'lane', operation: 'putIfAbsent', requests: 6000, bytes: 1e6 } as const
   const report = costReport({ seconds: 60, requests: [lane], storedBytes: 100e9 }, 'a test')

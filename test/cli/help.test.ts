@@ -102,7 +102,7 @@ test('--help-all groups all settings by subject, and wraps at the width of the t
   const help = await helpOf(['serve', '--help-all'], 200)
   for (const { title, names } of sections) assert.ok(help.includes(`\n${title}:\n  ${flagName(names[0]!)} `), title)
   for (const name of settingNames) assert.ok(help.includes(`\n  ${flagName(name)} ${placeholderOf(name)}\n`), name)
-  assert.match(help, /--num-partitions <number>\n(?: {6}.*\n)+? {6}\(default: 4\)\n/)
+  assert.match(help, /--num-partitions <number>\n(?: {6}.*\n)+? {6}\(default: 1\)\n/)
   for (const columns of [60, 80, 200]) {
     const lines = (await helpOf(['serve', '--help-all'], columns)).split('\n')
     // A single word that is longer than a line cannot be wrapped.

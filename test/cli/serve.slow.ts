@@ -65,18 +65,6 @@ async function directory(t: TestContext): Promise<string> {
   return path
 }
 
-test('the log says once that new topics get four partitions, unless that was chosen', async t => {
-  for (const flags of [[], ['--num-partitions', '4']]) {
-    const serve = new ServeProcess(t, '--store', 'memory:', ...flags)
-    await serve.line('ready')
-    const said = serve.lines.filter(({ msg }) => /4 partitions by default.*skip records.*--num-partitions/.test(msg))
-    assert.deepEqual(
-      said.map(({ level }) => level),
-      flags.length === 0 ? ['info'] : [],
-    )
-  }
-})
-
 test('one ready line says where; SIGTERM stops with exit code 0', async t => {
   const broker = new ServeProcess(t, '--store', await directory(t), '--node-id', '3')
   const ready = await broker.line('ready')

@@ -17,7 +17,6 @@ type Difference = readonly [kafka: string | null, bayou: string | null, noticed:
 /** Each default that differs, with what an application notices of it. */
 const differences: Record<keyof typeof resources, Record<string, Difference>> = {
   broker: {
-    'num.partitions': ['1', '4', 'Records without keys lose their order, and a restarted consumer can skip records.'],
     'sasl.enabled.mechanisms': [
       'GSSAPI',
       'SCRAM-SHA-256,SCRAM-SHA-512',
@@ -30,11 +29,11 @@ const differences: Record<keyof typeof resources, Record<string, Difference>> = 
     listeners: ['PLAINTEXT://:9092', null, 'Only clients on the same machine can connect, until listen or listeners is set.'],
     'ssl.keystore.type': ['JKS', 'PEM', 'Nothing. The operator converts the key store of the broker.'],
     'ssl.truststore.type': ['JKS', 'PEM', 'Nothing. The operator converts the trust store of the broker.'],
-    'log.retention.ms': [null, '604800000', 'Nothing: Kafka has the same time in log.retention.hours.'],
+    'log.retention.ms': [null, '-1', 'Records stay until a retention is set. Kafka has seven days in log.retention.hours.'],
     'log.roll.ms': [null, '604800000', 'Nothing: Kafka has the same time in log.roll.hours.'],
     'node.id': [null, '0', 'Nothing: Kafka needs an id to start.'],
   },
-  topic: {},
+  topic: { 'retention.ms': ['604800000', '-1', 'Records stay until a retention is set.'] },
   group: {},
 }
 

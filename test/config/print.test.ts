@@ -17,13 +17,13 @@ test('the table has a line for each setting, with value, default and origin', ()
   assert.equal(lines.length, settingNames.length + 1)
   assert.match(
     lines.find(line => line.startsWith('num.partitions ')) ?? '',
-    /^num\.partitions +8 +4 +--num-partitions +Default number of partitions/,
+    /^num\.partitions +8 +1 +--num-partitions +Default number of partitions/,
   )
 })
 
 test('JSON keeps the types of values', () => {
   const entries = JSON.parse(configJson(loaded)) as { name: string; value: unknown; default: unknown; origin: string }[]
   const partitions = entries.find(entry => entry.name === 'num.partitions')
-  assert.deepEqual([partitions?.value, partitions?.default, partitions?.origin], [8, 4, '--num-partitions'])
+  assert.deepEqual([partitions?.value, partitions?.default, partitions?.origin], [8, 1, '--num-partitions'])
   assert.equal(entries.find(entry => entry.name === 'listen')?.value, '127.0.0.1:9092')
 })

@@ -23,12 +23,12 @@ const OTHER_DEFAULTS: Readonly<Record<string, readonly string[]>> = {
     'group.streams.max.size',
     'listener.security.protocol.map',
     'max.connections',
-    'num.partitions',
     'queued.max.request.bytes',
     'sasl.enabled.mechanisms',
     'ssl.keystore.type',
     'ssl.truststore.type',
   ],
+  topic: ['retention.ms'],
 }
 
 const kafka = await startNewestKafka({

@@ -134,7 +134,8 @@ async function attempt(suite: string, command: string, names: readonly string[],
   const start = ownBrokers[suite] ?? startTestBroker
   const broker: SuiteBroker = await start({
     ...(values.store === undefined ? {} : { store: `${values.store.replace(/\/$/, '')}/${suite}-${Date.now()}` }),
-    args: brokerArgs[suite] ?? [],
+    // The suites expect several partitions in the topics that they create by using them.
+    args: ['--num-partitions', '4', ...(brokerArgs[suite] ?? [])],
   })
   const only = whole ? [] : ['--only', `^(${names.map(literally).join('|')})$`]
   console.log(`${suite}: ${names.length} tests against ${broker.address}`)

@@ -193,7 +193,7 @@ describe('the console', needsBrowser, () => {
     await button(page, 'Records').click()
     await sees(rowsOf(page, 'Topics').first(), 'greetings')
     await button(page, 'Size').click()
-    await sees(rowsOf(page, 'Topics').first(), /greetings.*Regular.*\d k?B.*7 days/)
+    await sees(rowsOf(page, 'Topics').first(), /greetings.*Regular.*\d k?B.*Forever/)
     await button(page, 'Records/s').click()
     await eventually('a rate', async () => {
       await produce('greetings', [{ value: 'x' }])

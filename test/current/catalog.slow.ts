@@ -264,8 +264,8 @@ test('a current-state table is served in place of positions, through a change of
 })
 
 test('a topic that cannot be served says why', async () => {
-  await cluster.createTopic('expiring', brokers[0]!)
-  await cluster.createTopic('archived', brokers[0]!, 1, { 'bayou.table.retention.ms': '-1' })
+  await cluster.createTopic('expiring', brokers[0]!, 1, { 'retention.ms': '604800000' })
+  await cluster.createTopic('archived', brokers[0]!, 1, { 'retention.ms': '604800000', 'bayou.table.retention.ms': '-1' })
   const listed = (await ask('current/tables')).identifiers.map(({ name }) => name)
   assert.deepEqual([listed.includes('expiring'), listed.includes('archived')], [false, true])
   const expiring = await ask('current/tables/expiring')

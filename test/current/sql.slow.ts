@@ -65,7 +65,7 @@ test('other topics keep their columns, and views of several topics and of record
 })
 
 test('a topic whose retention deletes keys has the map of its consumers, and a warning', async () => {
-  await cluster.createTopic('expiring', leader!)
+  await cluster.createTopic('expiring', leader!, 1, { 'retention.ms': '604800000' })
   await client.produce('expiring', 0, [record('a', { n: 1 }), record('b', { n: 2 }), record('a', { n: 3 }), record('b', null)])
   const { rows, warnings } = await ask('', { sql: 'SELECT key, n FROM current.expiring' })
   assert.deepEqual(rows, [['a', 3]])

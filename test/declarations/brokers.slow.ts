@@ -183,7 +183,7 @@ test('a topic that a client has created first gets its configs, or at least keep
   assert.deepEqual(configsOfAll(), [configs, { 'cleanup.policy': '' }, configs])
   for (const id of [0, 1]) write(id, { topics: names.map(name => ({ name })) })
   await reports(first, /^declared-topic failing line \d+: used has an empty cleanup.policy[^\n]*$/)
-  for (const id of [0, 1]) write(id, { topics: [{ name: 'used', configs: { 'cleanup.policy': 'delete' } }] })
+  for (const id of [0, 1]) write(id, { topics: [{ name: 'used', configs: { 'cleanup.policy': 'delete', 'retention.ms': 60_000 } }] })
   await reports(first, /because with delete in its cleanup.policy, retention.ms would delete/)
   for (const id of [0, 1]) write(id, { topics: names.map(name => ({ name, configs, allowDataLoss: true })) })
   await eventually('the compaction', () => topics.byName('used')!.configs['cleanup.policy'] === 'compact')

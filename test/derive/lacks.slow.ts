@@ -100,7 +100,7 @@ test('what derived topics lack', async t => {
 
   await t.test('the retention of a table is inherited, and its history is named', async () => {
     const [history, sql] = ['bayou.table.retention.ms', 'SELECT n FROM ledger']
-    await create(api, 'ledger', [{ n: 1 }, { n: 2 }], { [history]: '-1' })
+    await create(api, 'ledger', [{ n: 1 }, { n: 2 }], { 'retention.ms': '604800000', [history]: '-1' })
     const { configs, said } = await derive('lasting', sql)
     assert.deepEqual([configs[history], said], ['-1', ''])
     assert.equal((await derive('brief', sql, { configs: { 'retention.ms': '3600000' } })).configs[history], undefined)

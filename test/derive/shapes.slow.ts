@@ -111,14 +111,12 @@ test('the shapes of derived topics', async t => {
     assert.deepEqual(await derivedValues(broker, 'attributes'), ['{"name":"size"}'])
   })
 
-  await t.test('rows with their own time are kept, and a time that SQL takes for a text is named', async () => {
-    await create(api, 'events', [{ seen: '2020-01-01T00:00:00Z', id: 1 }])
+  await t.test('rows with their own time have the retention of their source, and a time that SQL takes for a text is named', async () => {
+    await create(api, 'events', [{ seen: '2020-01-01T00:00:00Z', id: 1 }], { 'retention.ms': '3600000' })
     const sql = 'SELECT epoch_ms(seen) AS timestamp, id FROM events'
     const { configs, said } = await derive('timed', sql)
-    assert.equal(configs['retention.ms'], '-1')
+    assert.equal(configs['retention.ms'], '3600000')
     assert.match(said, /Expressions see seen of events as dates or as times/)
-    const trial = await api.call('POST /derived-topic-trials', { sql, configs: { 'retention.ms': '1000' } })
-    assert.match(trial.warnings.join(), /deletes a row as soon as its own time is 1000 ms old/)
   })
 
   await t.test('deletes reach a join with VALUES, and a filter of the changes of a database', async () => {

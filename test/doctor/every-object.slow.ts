@@ -26,7 +26,15 @@ shareThreads()
 const work = mkdtempSync(join(tmpdir(), 'bayou-objects-'))
 /** The store at two times. */
 const [early, late] = [join(work, 'early'), join(work, 'late')]
-const settings = ['--table-flush-interval-ms', '50', '--attach-allow', join(work, 'lake'), '--offsets-topic-num-partitions', '1']
+const settings = [
+  '--num-partitions=4',
+  '--table-flush-interval-ms',
+  '50',
+  '--attach-allow',
+  join(work, 'lake'),
+  '--offsets-topic-num-partitions',
+  '1',
+]
 const checkpoints = new InlineCheckpointEngine()
 const on = (broker: TestBroker, line: string, input = '') => output(variablesOf(broker), line, { input })
 const keysIn = (path: string, pattern: string) => globSync(pattern, { cwd: path }).toSorted()

@@ -29,7 +29,7 @@ const variables = process.env as Record<string, string>
 /** Only a broker that `isKilled` has a process of its own, and can `restart`. */
 async function world(t: TestContext, { url, isKilled = false }: { url?: string; isKilled?: boolean } = {}) {
   // A deletion of rows that loses to another commit is repeated at this check.
-  const args = ['--log-retention-check-interval-ms', '10000', '--sql-timeout-ms', '150000', '--sql-queries-max', '4']
+  const args = ['--num-partitions=4', '--log-retention-check-interval-ms', '10000', '--sql-timeout-ms', '150000', '--sql-queries-max', '4']
   const brokers = [await (isKilled ? startTestBroker : startEmbeddedBroker)(url === undefined ? { args } : { store: url, args })]
   const store = await openStore(brokers[0]!.store, realEnv)
   t.after(async () => {

@@ -14,10 +14,10 @@ const guides = ['GETTING-STARTED', 'MINIO', 'BUCKET', 'KUBERNETES', 'KAFKAJS', '
 const START =
   /^(?:\w+=\S+ )*(?:npm start|bayou serve (?!--config)|bayou serve  |docker run|helm (?:install|template|upgrade --install)) ?.*|npm run minio -- --serve.*|\bstart\(\{.*/gm
 
-test('the first pages pass both settings', () => {
+test('the first pages pass the format, and leave the number of partitions to its default', () => {
   const starts = ['README.md', ...guides].flatMap(page => read(page).replaceAll('\\\n', '').match(START) ?? assert.fail(page))
   for (const text of [...starts, read('compose.yaml')]) {
-    assert.match(text, /num.partitions\W+1\b/i)
+    assert.doesNotMatch(text, /num.partitions/i)
     assert.match(text, /table.value.format\W+auto|trial=true/i)
   }
 })

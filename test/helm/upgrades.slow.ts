@@ -204,14 +204,14 @@ describe('helm upgrade', { skip, concurrency: SCENES_AT_ONCE }, () => {
         return isDeepStrictEqual(Object.fromEntries(found), expected)
       })
 
-    const week = '604800000'
+    const forever = '-1'
     const first = [
       { name: 'orders', partitions: 3, configs: { 'retention.ms': 864_000_000 }, allowDataLoss: true },
       { name: 'wide', partitions: 4 },
       { name: 'left', partitions: 1 },
     ]
     await rollOut(first)
-    await untilTopics({ orders: [3, '864000000'], wide: [4, week], left: [1, week] })
+    await untilTopics({ orders: [3, '864000000'], wide: [4, forever], left: [1, forever] })
     const untilDuty = (kind: string, state: string): Promise<void> =>
       until(t, async () => {
         const pages = [0, 1].map(async index => (await fetch(`http://${kubelet.addressOf(index)}:${httpPort}/metrics`)).text())
@@ -224,13 +224,13 @@ describe('helm upgrade', { skip, concurrency: SCENES_AT_ONCE }, () => {
       { name: 'wide', partitions: 2 },
     ])
     await untilDuty('declared-copies', 'waiting')
-    await untilTopics({ orders: [3, '864000000'], wide: [4, week], left: [1, week] })
+    await untilTopics({ orders: [3, '864000000'], wide: [4, forever], left: [1, forever] })
     kubelet.stalePods.clear()
-    await untilTopics({ orders: [6, '-1'], wide: [4, week], left: [1, week] })
+    await untilTopics({ orders: [6, '-1'], wide: [4, forever], left: [1, forever] })
     await untilDuty('declared-topic', 'failing')
 
     await plane.helm('rollback', 'events', '--namespace', namespace)
-    await untilTopics({ orders: [6, '864000000'], wide: [4, week], left: [1, week] })
+    await untilTopics({ orders: [6, '864000000'], wide: [4, forever], left: [1, forever] })
     assert.equal(kubelet.events.length, 2, 'no pod was restarted')
   }
 

@@ -9,6 +9,9 @@ export async function startBayou(
 ): Promise<[TestCluster, Target]> {
   const flags = {
     '--http': '127.0.0.1:0',
+    '--num-partitions': '4',
+    // Only with a retention does a mirror take records that its source has deleted for lost.
+    '--log-retention-ms': '604800000',
     '--offsets-topic-num-partitions': '2',
     '--sql-timeout-ms': '150000',
     '--log-level': process.env['LINK_LOG'] ?? 'silent',

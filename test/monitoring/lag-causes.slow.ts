@@ -48,7 +48,7 @@ test('lag has an age and a cause', async t => {
     return new Map(lines.map(([, series, value]) => [series!, Number(value)]))
   }
 
-  const orders = await cluster.createTopic('orders', first)
+  const orders = await cluster.createTopic('orders', first, 1, { 'retention.ms': `${7 * DAY_MS}` })
   const old = Array.from({ length: 600 }, (_, i) => ({ timestamp: Date.now() - (6 - i / 100) * DAY_MS, value: Buffer.from('x') }))
   await produceOk(toFirst, { name: 'orders' }, batchOf(old.map(one => ({ ...one, timestamp: Math.round(one.timestamp) }))))
   await eventually('the flush', async () => first.services.topics.partition(orders, 0)!.flushedOffset === 600)

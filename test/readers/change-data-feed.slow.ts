@@ -82,12 +82,14 @@ describe('tables with a change data feed', { skip: noDeltaReaders }, () => {
 
   test('retention deletes the old rows of a file that partitions share, and nothing else', async () => {
     const client = await TopicClient.connect(broker)
-    await client.create('aged', 2, { 'retention.ms': '3600000', 'segment.ms': '1' })
-    await client.produce('aged', 1, [recordOf('first')])
+    await client.create('aged', 2, { 'retention.ms': '2000', 'segment.ms': '1' })
+    // Records with this timestamp outlive the test.
+    const lasting = (key: string) => ({ ...recordOf(key), timestamp: Date.now() + 1_800_000 })
+    await client.produce('aged', 1, [lasting('first')])
     const { location } = (await flushed(broker, 'aged')).table
     await reader.ask({ op: 'properties', table: location, properties: { 'delta.enableChangeDataFeed': 'true' } })
-    const old = { ...recordOf('old'), timestamp: 1000 }
-    await Promise.all([client.produce('aged', 0, [old, old, old]), client.produce('aged', 1, [recordOf('new')])])
+    const old = recordOf('old')
+    await Promise.all([client.produce('aged', 0, [old, old, old]), client.produce('aged', 1, [lasting('new')])])
     await flushed(broker, 'aged')
     await eventually('the old rows are gone', async () => (await offsetsIn(location)).length === 2)
     const changes = await feedOf(location)

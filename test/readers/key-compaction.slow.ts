@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
-import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
+import { clockBehind, eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { DeltaReader, engines, noDeltaReaders } from '../support/delta-reader.ts'
 import { seededRandom } from '../support/env.ts'
@@ -168,15 +168,17 @@ describe('compacted topics', { skip: noDeltaReaders }, () => {
   })
 
   test('compact,delete deletes what is old as well', async () => {
+    await broker.stop()
+    broker = await startTestBroker({ store, args, env: clockBehind(7_200_000) })
     const client = await TopicClient.connect(broker)
     await client.create('both', 1, { ...eager, 'cleanup.policy': 'compact,delete', 'retention.ms': String(3_600_000) })
     const at = (timestamp: number, key: string) => ({ timestamp, key: Buffer.from(key), value: Buffer.from('v') })
     await client.produce('both', 0, [at(1_700_000_000_000, 'old'), at(1_700_000_000_000, 'older')])
     await flushed(broker, 'both')
-    await client.produce('both', 0, [at(Date.now(), 'a'), at(Date.now(), 'a')])
     await broker.stop()
     broker = await startTestBroker({ store, args: [...args, '--log-retention-check-interval-ms', '100'] })
     const again = await TopicClient.connect(broker)
+    await again.produce('both', 0, [at(Date.now(), 'a'), at(Date.now(), 'a')])
     const { table } = await flushed(broker, 'both')
     await eventually(
       'one row is left',

@@ -17,8 +17,8 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
       await Promise.all(brokers.map(broker => broker.kill()))
       await removeStore(store)
     })
-    const start = async (nodeId: number, isOld: boolean) => {
-      const args = [`--node-id=${nodeId}`, '--sql-timeout-ms=150000', '--auto-leader-rebalance-enable=false']
+    const start = async (nodeId: number, isOld: boolean, ...own: string[]) => {
+      const args = [`--node-id=${nodeId}`, '--sql-timeout-ms=150000', '--auto-leader-rebalance-enable=false', ...own]
       const old = { program: programOf(release), args: [...args, '--table-value-format=auto', '--log-retention-ms=-1'] }
       brokers.push(await startTestBroker({ store, args, ...(isOld && old) }))
       return { ...brokers.at(-1)!, api: httpClient({ url: brokers.at(-1)!.http }) }
@@ -33,9 +33,10 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
     await old.api.call('POST /topics', { name: topic, partitions: 1 })
     assert.deepEqual(await sumAfter(old, 3.5), [3.5])
 
-    const fresh = await start(1, false)
-    const { findings } = await fresh.api.call('GET /doctor', {})
     const isCompared = namingSettings.includes(release)
+    if (isCompared) await assert.rejects(start(1, false), /the broker ended with [12]/)
+    const fresh = await start(1, false, '--log-retention-ms=-1')
+    const { findings } = await fresh.api.call('GET /doctor', {})
     assert.equal(
       findings.some(({ id }) => id === 'cluster.settings'),
       isCompared,
@@ -46,8 +47,13 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
     )
     assert.deepEqual(await sumAfter(fresh, 10), [13.5])
     const isLogged = (text: string): boolean => fresh.log.some(({ msg }) => String(msg).includes(text))
-    assert.deepEqual(['disagree', 'are absent'].map(isLogged), [isCompared, isCompared])
+    assert.equal(isLogged('disagree'), isCompared)
     await fresh.stop()
+
+    const bare = await start(1, false)
+    const [summary] = (await bare.api.call('POST /topic-summaries', { topics: [topic] })).topics
+    assert.deepEqual(summary!.retention, { ms: null, bytes: null, isCompacted: false })
+    await bare.stop()
 
     assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
   })

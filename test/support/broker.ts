@@ -92,6 +92,12 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
   }
 }
 
+/** The `env` of a broker whose wall clock is so far behind. */
+export function clockBehind(ms: number): Record<string, string> {
+  const code = encodeURIComponent(`const { now } = Date; Date.now = () => now() - ${ms}`)
+  return { NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --import=data:text/javascript,${code}` }
+}
+
 export function serveArguments(store: string, { host = '127.0.0.1', port = 0, args = [] }: TestBrokerOptions): string[] {
   return ['serve', '--listen', `${host}:${port}`, '--http', '127.0.0.1:0', '--store', store, '--log-format', 'json', ...args]
 }

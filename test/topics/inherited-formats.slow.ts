@@ -151,7 +151,7 @@ test('auto reaches existing topics, and a topic without formats costs no entry i
   const { topic, write, restart, shows } = await scene(t, {})
   assert.deepEqual(await write(), untyped)
   await restart({ '--table-value-format': 'bytes' })
-  assert.deepEqual([await write(), topic().inherited], [untyped, undefined])
+  assert.deepEqual([await write(), topic().inherited], [untyped, { 'retention.ms': '-1' }])
   await restart(auto)
   assert.deepEqual(await write(), typed)
   await shows(await restart(), 'auto,bytes,200')

@@ -1,4 +1,4 @@
-/** What happens to topics whose brokers lack a setting that they inherit, or differ in it. */
+/** What happens to topics whose brokers differ in a setting that they inherit. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
@@ -7,7 +7,6 @@ import { eventually, freshStore, removeStore, startTestBroker } from '../support
 import type { TestBroker } from '../support/broker.ts'
 
 const DISAGREE = 'brokers disagree on a setting that topics inherit'
-const ABSENT = 'settings of the last start are absent, so topics keep fewer records'
 
 async function scene(t: TestContext) {
   const store = await freshStore()
@@ -33,7 +32,7 @@ test('the log and the doctor name a retention on which brokers disagree, until t
   const start = await scene(t)
   const first = await start(0, '--log-retention-ms=-1')
   const second = await start(1)
-  const values = '-1 on broker 0; 604800000 on broker 1'
+  const values = '-1 on broker 0; 604800000 or no value on broker 1'
   for (const broker of [first, second]) {
     const line = await eventually('the warning', () => logged(broker, DISAGREE)[0])
     assert.deepEqual([line['setting'], line['values']], ['log.retention.ms', values])
@@ -57,23 +56,7 @@ test('a rolling restart with the same settings is quiet, also if one broker stat
     assert.deepEqual(await findings(all.at(-1)!), [])
   }
   assert.deepEqual(
-    all.flatMap(broker => [...logged(broker, DISAGREE), ...logged(broker, ABSENT)]),
+    all.flatMap(broker => logged(broker, DISAGREE)),
     [],
   )
-})
-
-test('a lone broker warns if an absent setting makes it delete more, and only then', async t => {
-  const start = await scene(t)
-  const warningsOf = async (...args: string[]) => {
-    const broker = await start(0, ...args)
-    await broker.stop()
-    return logged(broker, ABSENT).map(line => line['earlier'])
-  }
-  assert.deepEqual(await warningsOf('--log-retention-ms=-1'), [])
-  assert.deepEqual(await warningsOf(), [{ 'log.retention.ms': '-1' }])
-  assert.deepEqual(await warningsOf('--log-cleanup-policy=compact'), [])
-  assert.deepEqual(await warningsOf(), [{ 'log.cleanup.policy': 'compact' }])
-  assert.deepEqual(await warningsOf('--log-retention-ms=-1'), [])
-  assert.deepEqual(await warningsOf('--log-retention-ms=60000'), [])
-  assert.deepEqual(await warningsOf(), [])
 })

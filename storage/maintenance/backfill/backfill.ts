@@ -14,7 +14,7 @@ import { isCompleteWith } from '../../delta/completeness.ts'
 import { isLasting } from '../../delta/locate-files.ts'
 import { metadataAfter } from '../../delta/metadata-changes.ts'
 import { hasChangeDataFeed } from '../../delta/schema.ts'
-import { newestRecordMs } from '../../delta/snapshot.ts'
+import { newestRecordMs } from '../../delta/retained.ts'
 import type { SnapshotView, TableFile } from '../../delta/snapshot.ts'
 import {
   allChecked,

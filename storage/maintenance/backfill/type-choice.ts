@@ -3,7 +3,7 @@
  * count the rows of each candidate type, or name the type that the schema of the newest message declares.
  */
 import { unpackStats } from '../../delta/column-stats.ts'
-import { newestRecordMs } from '../../delta/snapshot.ts'
+import { newestRecordMs } from '../../delta/retained.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import { isTyped } from '../../delta/typing.ts'
 import type { Typing } from '../../delta/typing.ts'

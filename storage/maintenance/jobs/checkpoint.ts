@@ -1,5 +1,5 @@
 /** Writes checkpoints of the Delta log: after many commits, and a last one when the table has gone quiet. */
-import { editedAppId, inheritedPrefix, lostAppId } from '../../delta/app-ids.ts'
+import { editedAppId, inheritedPrefix, lateByAppId, lateUntilAppId, lostAppId } from '../../delta/app-ids.ts'
 import type { DeltaTable } from '../../delta/table.ts'
 import { StoreError } from '../../objects/object-store.ts'
 import type { MaintainedTable, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
@@ -29,11 +29,12 @@ export const checkpointJob: MaintenanceJob = {
 
 /**
  * Records in `txn` actions that another program has deleted rows, which a checkpoint would hide. Erasures, and a current-state table that
- * is off or behind, need to know this later. The same goes for the flaws of the files that it has rewritten.
+ * is off or behind, need to know this later. The same goes for the flaws and the arrival of the files that it has rewritten.
  */
 export async function noteEdits(table: DeltaTable, { env }: MaintenanceDependencies): Promise<void> {
   const { snapshot } = table
   const txns = Object.entries({ [editedAppId]: snapshot.foreign.editedAt, [lostAppId]: snapshot.foreign.lostAt })
+    .concat(Object.entries({ [lateUntilAppId]: snapshot.foreign.late.untilMs, [lateByAppId]: snapshot.foreign.late.byMs }))
     .concat(Array.from(snapshot.foreign.inheritedLacks, mark => [inheritedPrefix + mark, 1]))
     .map(([appId, to]) => ({ appId, from: snapshot.txn(appId) ?? null, to }))
     .filter(({ from, to }) => to > (from ?? 0))

@@ -10,7 +10,7 @@
  */
 import { logStartAppId } from '../../delta/app-ids.ts'
 import type { CommitOutcome, TxnStep } from '../../delta/change.ts'
-import { newestRecordMs } from '../../delta/snapshot.ts'
+import { agesFromMs, latenessOf } from '../../delta/retained.ts'
 import type { SnapshotView, TableFile } from '../../delta/snapshot.ts'
 import { historyFromMs } from '../../retention-rule.ts'
 import { DamagedFileError } from '../../parquet/errors.ts'
@@ -207,7 +207,8 @@ function filesBelowLogStarts(shard: MaintainedShard, logStarts: LogStarts, nowMs
  * earlier file of one of its partitions is young enough: timestamps need not grow with offsets, and a deleted key would otherwise reappear.
  */
 function historyTest(snapshot: SnapshotView, keptFromMs: number): (file: TableFile) => boolean {
-  const isYoung = (file: TableFile): boolean => newestRecordMs(snapshot.fileByKey(file.key) ?? file) >= keptFromMs
+  const late = latenessOf(snapshot)
+  const isYoung = (file: TableFile): boolean => agesFromMs(snapshot.fileByKey(file.key) ?? file, late) >= keptFromMs
   const firstYoung = new Map<number, Offset>()
   const followsYoung = ({ partition, last }: TableFile): boolean => {
     if (!firstYoung.has(partition!)) firstYoung.set(partition!, snapshot.files(partition!).find(isYoung)?.first ?? Infinity)
@@ -220,7 +221,7 @@ function historyTest(snapshot: SnapshotView, keptFromMs: number): (file: TableFi
 function expiresSoon(file: TableFile, below: readonly TableFile[], retention: RetentionConfig | undefined, nowMs: number): boolean {
   if (retention === undefined || retention.ms < 0) return false
   const expiredMs = nowMs - retention.ms
-  return below.every(slice => newestRecordMs(slice) < expiredMs) && newestRecordMs(file) < expiredMs + retention.ms * WAIT_SHARE
+  return below.every(slice => agesFromMs(slice) < expiredMs) && agesFromMs(file) < expiredMs + retention.ms * WAIT_SHARE
 }
 
 function stepsTo(logStarts: LogStarts, { table, topicId }: MaintainedShard): TxnStep[] {

@@ -1,6 +1,7 @@
 /** Runs a bulk merge, and uploads its files while the thread writes them. */
 import type { AddFile } from '../../delta/actions.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
+import { lastArrivalMs } from '../../delta/retained.ts'
 import { addOfFile } from '../../flush/file-stats.ts'
 import { assertLed } from '../../flush/table-position.ts'
 import { FileUpload, assertUploads } from '../../objects/uploads.ts'
@@ -40,7 +41,7 @@ export async function uploadSuccessors(
     watch(written.finally(() => slots.leave()))
     if (ends === undefined) return
     check.add(ends)
-    adds.push(addOfFile(upload.path, {}, upload.bytes, newestModifiedMs(files), ends))
+    adds.push(addOfFile(upload.path, {}, upload.bytes, newestModifiedMs(files), ends, lastArrivalMs(files)))
     watch(upload.complete())
   }
   await assertUploads(store, location)

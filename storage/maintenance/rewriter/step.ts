@@ -53,8 +53,8 @@ export interface Rewrite {
   /** Partitions per successor: those with the same `floor(partition / blockPartitions)` share a file. Default: Infinity, for one file. */
   readonly blockPartitions?: number
   /**
-   * The modification time of the successors in the Delta log, from which the retention of tombstones and of records without timestamps
-   * counts. Default: that of the newest of `files`.
+   * The modification time of the successors in the Delta log, from which the retention of tombstones counts. Default: that of
+   * the newest of `files`.
    */
   readonly modifiedMs?: number
   /** Makes it a bulk merge, whose successors are never in memory as a whole. Only for `all` rows of Bayou's own files. */

@@ -21,6 +21,7 @@ import { explained } from './damaged-files.ts'
 import { RowCheck, keepsAll } from './row-check.ts'
 import type { Rewrite, RewriterDependencies, Staged } from './step.ts'
 import { obstacleOf, rememberUnfit } from './unfit-files.ts'
+import { lastArrivalMs, latenessOf } from '../../delta/retained.ts'
 
 /**
  * Maximum concurrent file writes. A file of many partitions may get a successor for each, and a deletion may rewrite a file in each
@@ -52,6 +53,7 @@ export async function writeSuccessors(
 ): Promise<Staged | null> {
   const { table } = shard
   const { files, rows, modifiedMs = newestModifiedMs(files) } = rewrite
+  const arrivedMs = lastArrivalMs(files, latenessOf(table.snapshot))
   const check = await RowCheck.of(table.snapshot, files, rows, deps.env.clock)
   if (!files.every(({ path }) => table.snapshot.hasFile(path))) return null
   const partition = files[0]!.partition ?? -1
@@ -78,7 +80,7 @@ export async function writeSuccessors(
       held = []
       await inBatches(part.changed ?? [], async one => void changes.push(...(await writeChangedRows(table, partition, one, deps))))
       const written = await inBatches(part.kept, async one => {
-        const file = await writeFile(table, partition, one, modifiedMs, deps)
+        const file = await writeFile(table, partition, one, modifiedMs, deps, arrivedMs)
         if (file !== null) adds.push(file.add)
         return file
       })

@@ -269,10 +269,10 @@ export class BucketStore implements ObjectStore {
     return this.#versions?.refusal ?? null
   }
 
-  /** In a bucket of S3 with versioning, deletes the objects of a folder with all their versions. Throws StoreError. */
-  async deleteVersions(folder: string): Promise<void> {
-    assertKey(folder.slice(0, -1))
-    await this.#keptVersions?.deleteAll(this.#prefix + folder)
+  /** In a bucket of S3 with versioning, deletes a data file, or the objects of a folder, with all their versions. Throws StoreError. */
+  async deleteVersions(prefix: string): Promise<void> {
+    assertKey(prefix.replace(/\/$/, ''))
+    await this.#keptVersions?.deleteAll(this.#prefix + prefix)
   }
 
   /** The actions that reach this store, with prefixes relative to its root. Throws StoreError, such as `denied`. */

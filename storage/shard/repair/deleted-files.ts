@@ -28,6 +28,7 @@ import { retry } from '../../tasks/retry.ts'
 import type { Offset, ShardId } from '../../types.ts'
 import { inTable } from './batches-in-table.ts'
 import type { RepairDependencies, RepairedShard } from './repaired-shard.ts'
+import { lastArrivalMs } from '../../delta/retained.ts'
 
 /** Number of tables that are checked at once, and number of tables whose files are restored at once. */
 const CHECKS_AT_ONCE = 4
@@ -212,11 +213,11 @@ async function replace(shard: RepairedShard, refills: readonly Refill[], deps: R
   const runs = refills.map(({ planned }) => planned)
   const { env, warn } = deps
   const files = await whileLed(shard, env, () => deps.files.write(shard, runs, { withoutGone: false }))
-  const nowMs = env.clock.now()
+  const [nowMs, arrivedMs] = [env.clock.now(), lastArrivalMs([...missing.values()])]
   const change = {
     commitId: env.uuid(),
     operation: 'OPTIMIZE' as const,
-    adds: addActions(files, nowMs).map(add => ({ ...add, dataChange: false })),
+    adds: addActions(files, nowMs, () => arrivedMs).map(add => ({ ...add, dataChange: false })),
     removes: Array.from(missing.values(), file => removalOf(file, false, nowMs)),
     txns: [],
     ...columnsOf(files),

@@ -7,6 +7,8 @@ import type { TestBroker } from '../../support/broker.ts'
 import { kafkajs } from './client.ts'
 
 export const fast: readonly string[] = [
+  '--num-partitions',
+  '4',
   '--group-initial-rebalance-delay-ms',
   '0',
   '--table-flush-interval-ms',

@@ -182,7 +182,7 @@ export class Play {
     )
   }
 
-  /** Eight days are beyond the default retention and the age at which compaction begins. */
+  /** Eight days are beyond the brokers' retention and the age at which compaction begins. */
   async #checkRecords({ topics }: Declared): Promise<void> {
     const site = this.#site
     await site.clock.sleep(10_000)

@@ -67,7 +67,7 @@ export class Site extends VirtualWorld {
       ...flagsOf(this, 8000),
       '--authorizer-class-name': secured['--authorizer-class-name'],
       '--super-users': 'User:ANONYMOUS',
-      '--num-partitions': '1',
+      '--log-retention-ms': '604800000',
       '--auto-create-topics-enable': 'true',
     })
   }

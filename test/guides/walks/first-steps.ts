@@ -3,7 +3,7 @@ import { serveWebSocket } from '../web-socket.ts'
 import { consume, produce } from './walk.ts'
 import type { Walks } from './walk.ts'
 
-const serve = 'bayou serve --num-partitions 1 --table-value-format auto'
+const serve = 'bayou serve --table-value-format auto'
 const produceOrders = String.raw`printf '{"country":"fr","amount":3.5}\n{"country":"de","amount":2}\n{"country":"fr","amount":4}\n' | bayou produce orders`
 /** The pages show the tables that a terminal gets. A pipe gets CSV. */
 const totals = /^country,total\r?\nde,2\r?\nfr,7\.5\r?$/m
@@ -41,7 +41,7 @@ export const walks: Walks = {
     await reader.block('sum(amount)', { soon: /'fr', 7\.5/ })
     await reader.block('import DeltaTable', { prints: /'country': 'de'/ })
 
-    reader.write('bayou.yaml', 'num.partitions: 1\ntable.value.format: auto\n')
+    reader.write('bayou.yaml', 'table.value.format: auto\n')
     await reader.block('# flags')
     await reader.inline('bayou config', { prints: /^table\.flush\.interval\.ms +60000/m })
     await reader.block('--processes 3')
@@ -63,7 +63,7 @@ export const walks: Walks = {
   async 'docs/CONCEPTS.md'(reader) {
     await reader.sh(`bayou serve\n${produce('orders', 'first-order')}`)
     await reader.block('bayou table orders', { soon: /up to date[^]*^Rows +1$[^]*^headers +array/m })
-    await reader.block('topics create history', { prints: /Created the topic history/ })
+    await reader.block('topics create clicks', { prints: /Created the topic clicks/ })
     const { version } = JSON.parse(await reader.sh('curl -sS http://127.0.0.1:9644/v1/topics/orders/versions/latest')) as {
       version: number
     }

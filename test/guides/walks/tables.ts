@@ -47,7 +47,7 @@ export const walks: Walks = {
 
   async 'docs/DERIVED.md'(reader) {
     const event = `'{"date": "2024-08-23 04:52:13.066217 -0400", "message": "0"}'`
-    await reader.sh(`bayou serve --num-partitions 1\n${produce('timezone1', event)}\n${produce('timezone2', event)}`)
+    await reader.sh(`bayou serve\n${produce('timezone1', event)}\n${produce('timezone2', event)}`)
     await reader.block('bayou derive create', { prints: /with 1 partition\.[^]*(\{"utc_ms":1724403133066,"message":"0"\}\n){2}/ })
   },
 

@@ -57,9 +57,15 @@ export interface NodeObserver {
   failed(what: string): void
 }
 
-export async function startNode(world: SimEnv, inner: ObjectStore, nodeId: number, observer: NodeObserver): Promise<Node> {
+export async function startNode(
+  world: SimEnv,
+  inner: ObjectStore,
+  nodeId: number,
+  observer: NodeObserver,
+  behindMs: () => number,
+): Promise<Node> {
   const process = new SimProcess(world)
-  const clock = watchedClock(process.clock)
+  const clock = watchedClock({ ...process.clock, now: () => process.clock.now() - behindMs() })
   const env = { clock, random: () => world.random(), uuid: () => world.uuid() }
   const checkpoints = new InlineCheckpointEngine()
   const withSlowCheckpoints = (deps: EngineDependencies): EngineDependencies => ({

@@ -49,6 +49,8 @@ export class Scenario {
   readonly #deleted = new Map<string, number>()
   readonly #sequences = PARTITIONS.map(() => 0)
   #topic = ''
+  /** How far the wall clocks of the brokers are behind. */
+  #behindMs = 0
   #moves: Promise<void> | undefined
 
   /** Without a `step`, the topic stays. Never rejects. */
@@ -71,7 +73,7 @@ export class Scenario {
     })
     process.pauseAfter(step - 1)
     for (const [burst, atMs] of BURSTS_MS.entries()) {
-      await this.#pass(atMs - this.env.nowMs)
+      await this.#pass(Math.max(0, atMs - this.env.nowMs))
       let isBusy = true
       const writers = Promise.all([this.#produce(burst), this.#transact(burst), this.#writeTable(burst)])
       await Promise.all([writers.then(() => (isBusy = false)), this.#keepReading(() => isBusy)])
@@ -100,13 +102,25 @@ export class Scenario {
         if (this.nodes[i]!.broker.engine.bundles.statusOf(this.#topic) === 'elsewhere') this.violations.push(`${what} without the topic`)
       }
       const observer = { unowned, done: (job: string) => this.done.add(job), failed: (what: string) => this.violations.push(what) }
-      const node = await startNode(this.env, store, 1 + i, observer)
+      const node = await startNode(this.env, store, 1 + i, observer, () => this.#behindMs)
       this.nodes.push(node)
       if (i > 0) continue
       this.#topic = await node.broker.createTopic('orders', PARTITIONS.length)
       await node.broker.engine.tableCreated(this.#topic, MINUTE)
     }
     await this.nodes[0]!.broker.journal.poll()
+    await this.#produceExpired()
+  }
+
+  /** Gives each partition a record that the first retention check deletes. */
+  async #produceExpired(): Promise<void> {
+    this.#behindMs = 2 * RETENTION_MS
+    for (const partition of PARTITIONS) {
+      const id = `expired ${partition}`
+      await this.#send({ id, key: id, partition, isExpired: true }, { producerId: 1, baseSequence: this.#sequences[partition]!++ })
+    }
+    while ((await this.#leader()).logs.some(log => log.flushedOffset === 0)) await this.#pass(10)
+    this.#behindMs = 0
   }
 
   async #moveAndReturn(way: Way): Promise<void> {
@@ -147,7 +161,7 @@ export class Scenario {
 
   async #send(record: Written, producer: Partial<BatchToEncode>): Promise<void> {
     this.#expected.add(record)
-    const timestamp = this.env.clock.now() - (record.isExpired === true ? 2 * RETENTION_MS : 0)
+    const timestamp = this.env.clock.now() - this.#behindMs
     const records = [{ timestamp, key: Buffer.from(record.key), value: Buffer.from(record.id) }]
     const offset = await this.#insist(record.partition, log => append(log, batchOf([], { producerEpoch: 0, records, ...producer })))
     if ((record.offset ??= offset) !== offset) this.violations.push(`${record.id} was acknowledged at ${offset}, read at ${record.offset}`)
@@ -156,7 +170,7 @@ export class Scenario {
   async #produce(burst: number): Promise<void> {
     for (let n = 0; n < 6; n++) {
       const [id, partition] = [`record ${burst}.${n}`, n % 2]
-      const record = { id, partition, key: n < 4 ? id : 'repeated', isExpired: burst === 0 && n < 2 }
+      const record = { id, partition, key: n < 4 ? id : 'repeated' }
       await this.#send(record, { producerId: 1, baseSequence: this.#sequences[partition]!++ })
       await this.#pass(180)
     }

@@ -2,7 +2,7 @@
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import type { CommitOutcome, TableChange } from '../../../storage/delta/change.ts'
-import { newestRecordMs } from '../../../storage/delta/snapshot.ts'
+import { newestRecordMs } from '../../../storage/delta/retained.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { WORTHWHILE_FLUSH_BYTES } from '../../../storage/flush-sizes.ts'
 import { CommittedFiles } from '../../../storage/flush/committed-files.ts'

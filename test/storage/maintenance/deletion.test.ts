@@ -26,6 +26,9 @@ import { inlineRecordJobs } from '../../../storage/partition/record-jobs.ts'
 const parquet = new InlineParquet()
 const TOPIC = 'dGVzdC10b3BpYy1pZC0wMA'
 const location = 'topics/t'
+/** The time that the engines take for the present, if that is not the real one. */
+let pastMs: number | null = null
+const env = { ...realEnv, clock: { ...realEnv.clock, now: () => pastMs ?? Date.now() } }
 const newStore = (): MemoryStore => new MemoryStore({ clock: realEnv.clock })
 
 interface Settings {
@@ -35,14 +38,13 @@ interface Settings {
   readonly cacheBytes?: number
   readonly retention?: NonNullable<TopicLogConfig['retention']>
   readonly tableRetentionMs?: number
-  readonly warn?: (message: string, fields: Readonly<Record<string, unknown>>) => void
 }
 
 async function startEngine(store: MemoryStore, settings: Settings = {}): Promise<StorageEngine> {
   const journal = await Journal.open(store, realEnv)
   const engine = await StorageEngine.start(
     {
-      env: realEnv,
+      env,
       store,
       journal,
       workers: parquet,
@@ -71,7 +73,7 @@ async function startEngine(store: MemoryStore, settings: Settings = {}): Promise
         flush: { flushed: () => undefined, trouble: () => undefined, quarantined: () => undefined },
         maintenance: { done: () => undefined, failed: () => undefined, warn: () => undefined },
         info: () => undefined,
-        warn: settings.warn ?? (() => undefined),
+        warn: () => undefined,
       },
       onFenced: () => undefined,
     },
@@ -96,6 +98,12 @@ async function produce(log: StoredPartitionLog, timestamps: readonly number[]): 
 async function produceAndFlush(log: StoredPartitionLog, timestamps: readonly number[]): Promise<void> {
   await produce(log, timestamps)
   await eventually('the flush', () => log.flushedOffset === log.highWatermark)
+}
+
+/** The records arrive at the time of their newest timestamp. */
+async function produceInThePast(log: StoredPartitionLog, timestamps: readonly number[]): Promise<void> {
+  pastMs = Math.max(...timestamps)
+  await produceAndFlush(log, timestamps).finally(() => (pastMs = null))
 }
 
 /** Offsets of the rows in the table. */
@@ -227,7 +235,7 @@ describe('retention', () => {
     const log = engine.partition(TOPIC, 0)!
     const nowMs = Date.now()
     await produceAndFlush(log, [nowMs, nowMs - 1_000_000])
-    await produceAndFlush(log, [1000, 2000])
+    await produceInThePast(log, [1000, 2000])
     await new Promise(resolve => setTimeout(resolve, 60))
     assert.equal(log.logStartOffset, 0, 'an old file behind one that stays, stays')
     await engine.deleteRecords(TOPIC, 0, 2)
@@ -240,11 +248,8 @@ describe('retention', () => {
 
   test('what is beyond retention.bytes goes, and only that', async () => {
     const store = newStore()
-    const sizer = await startEngine(newStore())
-    await produceAndFlush(sizer.partition(TOPIC, 0)!, [1])
-    const fileBytes = sizer.shard(TOPIC)!.table.snapshot.files(0)[0]!.bytes
-    await sizer.close(1000)
-    const engine = await startEngine(store, { retention: { ms: -1, bytes: Math.floor(fileBytes * 2.5) } })
+    // A record has four bytes, and its file hundreds.
+    const engine = await startEngine(store, { retention: { ms: -1, bytes: 10 } })
     const log = engine.partition(TOPIC, 0)!
     for (const timestamp of [1, 2, 3, 4, 5]) await produceAndFlush(log, [timestamp])
     await eventually('two files go', () => log.logStartOffset === 2)
@@ -256,8 +261,8 @@ describe('retention', () => {
     const store = newStore()
     const first = await startEngine(store)
     const log = first.partition(TOPIC, 0)!
-    await produceAndFlush(log, [1000])
-    await produceAndFlush(log, [2000, 3000])
+    await produceInThePast(log, [1000])
+    await produceInThePast(log, [2000, 3000])
     await produceAndFlush(log, [Date.now()])
     const { snapshot } = first.shard(TOPIC)!.table
     const merged = snapshot.files(0).slice(0, 2)
@@ -279,29 +284,23 @@ describe('retention', () => {
     await second.close(1000)
   })
 
-  test('the first deletion of records that were written with old timestamps is a warning, once per topic', async () => {
-    const warnings: unknown[] = []
-    const warn = (message: string, fields: object): void =>
-      void warnings.push([/timestamps are older than retention\.ms/.test(message), fields])
-    const engine = await startEngine(newStore(), { retention: { ms: 60_000, bytes: -1 }, warn })
+  test('records with old timestamps stay for retention.ms after their arrival, also once their file is rewritten', async () => {
+    const store = newStore()
+    const engine = await startEngine(store, { retention: { ms: 60_000, bytes: -1 } })
     const log = engine.partition(TOPIC, 0)!
-    await produceAndFlush(log, [1000, 2000])
-    await eventually('history goes', () => log.logStartOffset === 2)
-    await produceAndFlush(log, [3000])
-    await eventually('more of it goes', () => log.logStartOffset === 3)
+    try {
+      pastMs = Date.now() - 70_000
+      await produceAndFlush(log, [1000, 2000, 3000])
+      pastMs += 50_000
+      await engine.deleteRecords(TOPIC, 0, 1)
+      await eventually('the rewrite', async () => (await rowsOf(engine, store)).join() === '1,2')
+      await new Promise(resolve => setTimeout(resolve, 60))
+      assert.equal(log.logStartOffset, 1)
+    } finally {
+      pastMs = null
+    }
+    await eventually('the records expire', () => log.logStartOffset === 3)
     await engine.close(1000)
-    assert.deepEqual(warnings, [[true, { topic: 't', records: 2, 'retention.ms': 60_000 }]])
-  })
-
-  test('records that expire in a file that is younger than they are get no warning', async () => {
-    const warnings: string[] = []
-    const engine = await startEngine(newStore(), { retention: { ms: 60_000, bytes: -1 }, warn: message => warnings.push(message) })
-    const log = engine.partition(TOPIC, 0)!
-    await produceAndFlush(log, [Date.now() - 59_800])
-    await eventually('the record expires', () => log.logStartOffset === 1)
-    await produceAndFlush(log, [Date.now()])
-    await engine.close(1000)
-    assert.deepEqual(warnings, [])
   })
 
   test('rows stay in the table for bayou.table.retention.ms though consumers no longer see them, also after a restart', async () => {
@@ -311,8 +310,8 @@ describe('retention', () => {
     const first = await startEngine(store, settings)
     const log = first.partition(TOPIC, 0)!
     const nowMs = Date.now()
-    await produceAndFlush(log, [nowMs - 20 * hour])
-    await produceAndFlush(log, [nowMs - 2 * hour, nowMs - 2 * hour])
+    await produceInThePast(log, [nowMs - 20 * hour])
+    await produceInThePast(log, [nowMs - 2 * hour, nowMs - 2 * hour])
     await produceAndFlush(log, [nowMs])
     await eventually('old records are deleted', () => log.logStartOffset === 3)
     await eventually('the oldest row leaves the table', async () => !(await rowsOf(first, store)).includes(0))

@@ -7,17 +7,24 @@ import { mergeOf } from '../../../storage/maintenance/arrangement.ts'
 import type { JobSteps } from '../../../storage/maintenance/rewriter/step.ts'
 import { FollowedTopic, HOUR } from './followed-topic.ts'
 
-/** Flushes three records, each so many hours old, and merges the files of the first and the last. The retention is six hours. */
+/**
+ * Flushes three records, each so many hours old in the end, and merges the files of the first and the last. No record arrives later than its
+ * timestamp. The retention is six hours.
+ */
 async function withSpanningFile(hours: readonly [number, number, number], middleBytes = 5000): Promise<FollowedTopic> {
   const topic = await FollowedTopic.start({ retention: { ms: 6 * HOUR, bytes: -1 }, maintenance: { mergesFiles: false } })
   const { env, shard } = topic
   const log = topic.broker.log(topic.id, 0)
+  const endMs = env.clock.now() + Math.max(...hours) * HOUR
+  const passUntil = (age: number) => env.pass(Math.max(0, endMs - age * HOUR - env.clock.now()))
   for (const [at, age] of hours.entries()) {
-    const timestamp = Math.floor(env.clock.now() - age * HOUR)
+    await passUntil(Math.max(...hours.slice(at)))
+    const timestamp = Math.floor(endMs - age * HOUR)
     const records = [{ key: null, headers: [], value: randomBytes(at === 1 ? middleBytes : 10), timestamp }]
     log.append(encodeBatch({ baseOffset: 0, timestampType: 0, codec: 0, records }), { origin: 'client' })
     while (log.flushedOffset <= at) await env.pass(10)
   }
+  await passUntil(0)
   const [first, , last] = shard.table.snapshot.files(0)
   async function* merge(): JobSteps<void> {
     yield mergeOf([first!, last!])

@@ -10,6 +10,7 @@ import { isAttached } from '../../../../storage/journal/locations.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { unflushedBytes } from '../../../../storage/flush/table-position.ts'
 import { tableSizeOf } from '../../../metrics/table-sizes.ts'
+import { growthPerDay } from '../../../topics/growth.ts'
 import type { AdminParts } from './parts.ts'
 
 const TABLES_AT_ONCE = 16
@@ -19,6 +20,8 @@ interface ShardSize {
   readonly bytes: number
   /** Only of a derived topic. */
   readonly rows?: number | null
+  /** Not from a broker of an earlier release. */
+  readonly growth?: number | null
 }
 
 /**
@@ -36,6 +39,7 @@ export async function shardBytesReport({ broker }: AdminParts, names: string): P
       sizes.push({
         name: shard.name,
         bytes: tableSizeOf(shard).bytes + unflushedBytes(shard),
+        growth: growthPerDay(shard, broker.env.clock.now()),
         ...(isDerived(shard.record) && { rows: rowsIn(shard) }),
       })
     } catch (error) {

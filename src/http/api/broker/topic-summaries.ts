@@ -5,7 +5,7 @@ import { isMirror } from '../../../../storage/journal/links.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { shardCount } from '../../../../storage/journal/shards.ts'
 import { inChunks } from '../../../calls/calls.ts'
-import { effectiveTopicConfig, topicConfigDefinition } from '../../../topics/topic-configs.ts'
+import { configsOf, effectiveTopicConfig, topicConfigDefinition } from '../../../topics/topic-configs.ts'
 import type { Config } from '../../../config/settings.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { Checked, Output } from '../contract/routes.ts'
@@ -37,7 +37,9 @@ export async function summarizeTopics({ topics: names }: Checked<Key>, context: 
     const rows = bytes === null ? null : sumOrNull(sizes.map(shard => shard.rows ?? null))
     const records = Math.min(end - start, rows ?? Infinity)
     const retention = caller.may(onTopic('DESCRIBE_CONFIGS', name)) ? retentionOf(topic, parts.broker.config) : null
-    return [{ name, kind: kindOf(topic), records, endOffsets: partitions === topic.partitions ? end : null, bytes, retention }]
+    const growthBytesPerDay = bytes === null || retention === null ? null : sumOrNull(sizes.map(shard => shard.growth ?? null))
+    const endOffsets = partitions === topic.partitions ? end : null
+    return [{ name, kind: kindOf(topic), records, endOffsets, bytes, growthBytesPerDay, retention }]
   })
   return { topics }
 }
@@ -51,7 +53,7 @@ function kindOf(topic: TopicRecord): TopicFigures['kind'] {
 
 function retentionOf(topic: TopicRecord, config: Config): TopicFigures['retention'] {
   if (isAttached(topic)) return null
-  const value = (name: string): string => effectiveTopicConfig(topicConfigDefinition(name)!, topic.configs, config)
+  const value = (name: string): string => effectiveTopicConfig(topicConfigDefinition(name)!, configsOf(topic), config)
   const policy = value('cleanup.policy')
   const limit = (name: string): number | null => (policy.includes('delete') && Number(value(name)) >= 0 ? Number(value(name)) : null)
   return { ms: limit('retention.ms'), bytes: limit('retention.bytes'), isCompacted: policy.includes('compact') }

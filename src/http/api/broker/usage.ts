@@ -3,6 +3,7 @@ import { isAttached } from '../../../../storage/journal/locations.ts'
 import { billedMetrics, sampleOfSeries } from '../../../cost/metrics-usage.ts'
 import type { TimedSample } from '../../../cost/metrics-usage.ts'
 import { budgetMetric, setupOf } from '../../../cost/setup.ts'
+import { growthPerDay } from '../../../topics/growth.ts'
 import type { BrokerUsage } from '../contract/cluster.ts'
 import { seriesOf } from './counters.ts'
 import type { AdminParts } from './parts.ts'
@@ -26,6 +27,7 @@ export async function usageReport(parts: AdminParts): Promise<BrokerUsage> {
     requests: [...requests.values()],
     storedBytes,
     unopenedTables: new Set(unopened.map(({ topicId }) => topicId)).size,
+    growthBytesPerDay: Array.from(engine.shards()).reduce((sum, shard) => sum + (growthPerDay(shard, env.clock.now()) ?? 0), 0),
     zoneBytes,
     setup: setupOf(await metrics.registry.getSingleMetricAsString(budgetMetric)) ?? null,
   }

@@ -153,6 +153,12 @@ const topicFigures = z.object({
     .describe(
       "Size of the topic's table plus its unflushed records, in bytes. Null for an attached table, or if a leader cannot report it.",
     ),
+  growthBytesPerDay: z
+    .int()
+    .nullable()
+    .describe(
+      'Bytes that the topic has gained per day, averaged over up to a week. Null if retention or compaction limits its table, or if `bytes` or `retention` is null.',
+    ),
   retention: z
     .object({
       ms: z.number().nullable().describe('Retention time in milliseconds. Null if unlimited.'),

@@ -8,6 +8,7 @@ import { losesRows } from '../../../../storage/retention-rule.ts'
 import type { Broker } from '../../../api/common/services.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
 import type { SourceShape } from '../../../sql/derive/plan.ts'
+import { configsOf } from '../../../topics/topic-configs.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 
 export interface LeftOut {
@@ -43,8 +44,8 @@ function starsOf({ stars, copies }: SourceShape): string {
   return hash('sha256', JSON.stringify([stars, copies]), 'base64url').slice(0, 8)
 }
 
-function keptMsOf({ configs }: TopicRecord, { config }: Broker): number {
-  const rule = logConfigOf(configs, config)
+function keptMsOf(topic: TopicRecord, { config }: Broker): number {
+  const rule = logConfigOf(configsOf(topic), config)
   const limits = [rule.retention?.ms ?? -1, rule.tableRetentionMs ?? 0]
   return !losesRows(rule) || limits.some(limit => limit < 0) ? Infinity : Math.max(...limits)
 }

@@ -7,20 +7,20 @@ import { losesRows } from '../../../../storage/retention-rule.ts'
 import type { RetentionRule } from '../../../../storage/retention-rule.ts'
 import type { Broker } from '../../../api/common/services.ts'
 import type { Config } from '../../../config/settings.ts'
+import { configsOf } from '../../../topics/topic-configs.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 
 const TABLE_RETENTION = 'bayou.table.retention.ms'
 
 /** Returns the retention configs of a new topic. `chosen` are the user's configs, which take precedence in the caller. */
-export function inheritedRetention({ plan, sources }: Definition, chosen: TopicRecord['configs'], config: Config): Record<string, string> {
+export function inheritedRetention({ sources }: Definition, chosen: TopicRecord['configs'], config: Config): Record<string, string> {
   const rules = sources.map(source => ruleOf(source, config))
   const bytes = largest(rules.map(({ retention }) => retention?.bytes ?? -1))
   const usualBytes = logConfigOf({ 'cleanup.policy': 'delete' }, config).retention!.bytes
   const histories = rules.flatMap(({ tableRetentionMs }) => tableRetentionMs ?? [])
   // A user who limits the retention may rely on the deletion of rows, so the table must not inherit a longer retention.
   const isChosen = chosen['retention.ms'] !== undefined || chosen['retention.bytes'] !== undefined
-  // Retention uses the timestamps of the rows. If the query sets them, they may be of any age, so retention is unlimited.
-  const longest = (times: readonly number[]): string => String(plan.sets.timestamp ? -1 : largest(times))
+  const longest = (times: readonly number[]): string => String(largest(times))
   return {
     'retention.ms': longest(rules.map(({ retention }) => retention?.ms ?? -1)),
     ...(largest([bytes, usualBytes]) !== usualBytes && { 'retention.bytes': String(bytes) }),
@@ -30,11 +30,12 @@ export function inheritedRetention({ plan, sources }: Definition, chosen: TopicR
 
 /** Warns of rows that the table of a source keeps, and that the derived topic has never read or will delete. */
 export function historyWarnings(
-  { name, configs }: Pick<TopicRecord, 'name' | 'configs'>,
+  topic: Pick<TopicRecord, 'name' | 'configs' | 'inherited'>,
   sources: readonly DerivationSource[],
   { journal, config }: Pick<Broker, 'journal' | 'config'>,
 ): string[] {
-  const own = logConfigOf(configs, config)
+  const { name, configs } = topic
+  const own = logConfigOf(configsOf(topic), config)
   const warnings: string[] = []
   for (const { id, skipBelow } of sources) {
     const source = journal.state.topics.get(id)
@@ -55,7 +56,7 @@ export function historyWarnings(
 
 /** Bayou deletes nothing from an attached table. */
 function ruleOf(source: TopicRecord, config: Config): RetentionRule {
-  return isAttached(source) ? {} : logConfigOf(source.configs, config)
+  return isAttached(source) ? {} : logConfigOf(configsOf(source), config)
 }
 
 /** A negative limit means unlimited. */

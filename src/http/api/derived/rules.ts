@@ -5,15 +5,16 @@
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { topicByName } from '../../../../storage/journal/state.ts'
 import type { JournalState } from '../../../../storage/journal/state.ts'
+import { configsOf } from '../../../topics/topic-configs.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 import type { Config } from '../../../config/settings.ts'
 import { errorsTopicOf } from '../../../sql/derive/origin.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 
-export type Configured = Pick<TopicRecord, 'name' | 'configs'>
+export type Configured = Pick<TopicRecord, 'name' | 'configs' | 'inherited'>
 
-export function isCompacted({ configs }: Configured, config: Config): boolean {
-  return logConfigOf(configs, config).compaction !== undefined
+export function isCompacted(topic: Configured, config: Config): boolean {
+  return logConfigOf(configsOf(topic), config).compaction !== undefined
 }
 
 /** Returns why the rows of a query cannot be in a topic with these configs, or null. */

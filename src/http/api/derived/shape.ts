@@ -6,6 +6,7 @@ import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { withDefaults, topicRules } from '../../../topics/topic-defaults.ts'
+import { configsOf } from '../../../topics/topic-configs.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 import type { Config } from '../../../config/settings.ts'
 import type { Definition } from '../../../sql/derive/calls.ts'
@@ -48,7 +49,7 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
       `its records keep their partitions, so it needs the ${most} of ${sources[0]!.name}`,
       'Select a column key to choose others.',
     )
-  const kept = sources.map(topic => (isAttached(topic) ? undefined : logConfigOf(topic.configs, config)))
+  const kept = sources.map(topic => (isAttached(topic) ? undefined : logConfigOf(configsOf(topic), config)))
   const compacts = keepsPartitions(plan) && !plan.multiplies && isCompacted(sources[0]!, config)
   const largest = Math.max(...kept.map(one => one?.maxMessageBytes ?? 0))
   const chosen = Object.fromEntries(withDefaults(topicRules(config), name, new Map(Object.entries(given.configs)))) as Given['configs']
@@ -56,7 +57,7 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
   const usual = {
     'bayou.value.format': 'auto',
     ...inheritedRetention(definition, chosen, config),
-    'cleanup.policy': compacts ? (kept[0]?.retention === undefined || plan.sets.timestamp ? 'compact' : 'compact,delete') : 'delete',
+    'cleanup.policy': compacts ? (kept[0]?.retention === undefined ? 'compact' : 'compact,delete') : 'delete',
     // A large record that the source has accepted must not fail in the derived topic.
     ...((passesBytes(plan) || largest > config['message.max.bytes']) && {
       'max.message.bytes': String(Math.min(INT_MAX, Math.max(largest, config['message.max.bytes']) + ORIGIN_BYTES)),
@@ -66,10 +67,7 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
   }
   const configs = { ...usual, ...chosen, ...roomFor(definition, { ...usual, ...chosen }, config), ...(hints !== '' && { [HINTS]: hints }) }
   const isChosen = chosen['cleanup.policy'] !== undefined
-  const shape = completed({ name, partitions: given.partitions ?? most, configs }, definition, !isChosen, given.skipFiltered, config)
-  if (plan.sets.timestamp && chosen['retention.ms'] === undefined)
-    shape.warnings.push(`The query sets the timestamps by which retention goes, so ${name} keeps its rows for good: retention.ms=-1.`)
-  return shape
+  return completed({ name, partitions: given.partitions ?? most, configs }, definition, !isChosen, given.skipFiltered, config)
 }
 
 /** Returns the shape of a topic whose query changes. Without `skipFiltered`, the earlier choice stays. */
@@ -118,11 +116,6 @@ function completed(
   const { name } = topic
   const warnings = [...definition.warnings, ...compactionWarnings(plan, topic, config), ...typeWarnings(topic, definition)]
   warnings.push(...findings.lostParts.map(lostPartWarning), ...limitWarnings(definition, topic.configs, config))
-  const { retention } = logConfigOf(topic.configs, config)
-  if (plan.sets.timestamp && (retention?.ms ?? -1) >= 0)
-    warnings.push(
-      `The query sets the timestamps, so the retention of ${name} deletes a row as soon as its own time is ${retention!.ms} ms old.`,
-    )
   const stateful = findings.readsChanges ? sources[0] : sources.find(source => isCompacted(source, config))
   const needsTombstones = stateful !== undefined && findings.mayDrop && !isCompacted(topic, config) && skipsFiltered !== true
   const passesDeletes = needsTombstones && !findings.choosesDeletes && keepsPartitions(plan) && (mayDelete || findings.readsChanges)

@@ -97,7 +97,7 @@ func TestConfigsAreDescribedAndChanged(t *testing.T) {
 		must(t, support.Value(admin.ValidateAlterTopicConfigsState(ctx, state, topic))(t)[0].Err)
 		must(t, support.Value(admin.AlterTopicConfigsState(ctx, state, topic))(t)[0].Err)
 		become("max.message.bytes", "2000000", kmsg.ConfigSourceDynamicTopicConfig)
-		become("retention.ms", "604800000", kmsg.ConfigSourceDefaultConfig)
+		become("retention.ms", "-1", kmsg.ConfigSourceDefaultConfig)
 		bad := []kadm.AlterConfig{{Name: "max.message.bytes", Value: kadm.StringPtr("many")}}
 		is(t, "a bad value", support.Value(admin.AlterTopicConfigsState(ctx, bad, topic))(t)[0].Err, kerr.InvalidConfig)
 		is(t, "of nothing", support.Value(support.Value(admin.DescribeTopicConfigs(ctx, topic+"-none"))(t).On(topic+"-none", nil))(t).Err, kerr.UnknownTopicOrPartition)
@@ -121,7 +121,7 @@ func TestConfigsAreChangedInParts(t *testing.T) {
 	equal(t, "unchanged", value("cleanup.policy"), "delete")
 	must(t, support.Value(admin.AlterTopicConfigs(ctx, changes, topic))(t)[0].Err)
 	eventually(t, "changed", func() bool {
-		return value("cleanup.policy") == "delete,compact" && value("max.message.bytes") == "5000" && value("retention.ms") == "604800000"
+		return value("cleanup.policy") == "delete,compact" && value("max.message.bytes") == "5000" && value("retention.ms") == "-1"
 	})
 	must(t, support.Value(admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SubtractConfig, Name: "cleanup.policy", Value: kadm.StringPtr("delete")}}, topic))(t)[0].Err)
 	eventually(t, "changed again", func() bool { return value("cleanup.policy") == "compact" })

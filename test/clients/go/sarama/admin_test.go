@@ -104,7 +104,7 @@ func TestConfigsAreDescribedAndChanged(t *testing.T) {
 		is("max.message.bytes", "1048588", sarama.SourceDefault)
 		must(t, admin.AlterConfig(sarama.TopicResource, topic, map[string]*string{"max.message.bytes": &value}, false))
 		is("max.message.bytes", "2000000", sarama.SourceTopic)
-		is("retention.ms", "604800000", sarama.SourceDefault)
+		is("retention.ms", "-1", sarama.SourceDefault)
 		if config.Version.IsAtLeast(sarama.V2_3_0_0) {
 			must(t, admin.IncrementalAlterConfig(sarama.TopicResource, topic, map[string]sarama.IncrementalAlterConfigsEntry{
 				"max.message.bytes": {Operation: sarama.IncrementalAlterConfigsOperationDelete},

@@ -1,0 +1,86 @@
+/**
+ * Applies a shorter retention in a store that is full (docs/internals/adr/0118-a-full-store-deletes-first.md). Such a store takes no journal
+ * entry and no Delta commit, so the expired files are deleted first. The usual retention check later removes them from the table.
+ */
+import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
+import { DeltaError } from '../../storage/delta/errors.ts'
+import { loadTable, withoutColumnStats } from '../../storage/delta/load.ts'
+import { isTableOf } from '../../storage/delta/schema.ts'
+import type { Env } from '../../storage/env.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { isMirror } from '../../storage/journal/links.ts'
+import { expiredFiles } from '../../storage/maintenance/expired-files.ts'
+import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
+import type { ObjectStore } from '../../storage/objects/object-store.ts'
+import { retentionLimits } from '../../storage/retention-rule.ts'
+import { atOnce } from '../../storage/tasks/at-once.ts'
+import { withTimeout } from '../../storage/tasks/timeout.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { Config } from '../config/settings.ts'
+import type { Logger } from '../logging/logging.ts'
+import { inherits } from './inherited-configs.ts'
+import { logConfigOfTopic } from './topic-log-config.ts'
+import { topicError } from './topic-outcome.ts'
+import type { TopicError } from './topic-outcome.ts'
+
+export interface FullStoreParts {
+  /** As it was opened, without the wrappers of the engine. */
+  readonly store: ObjectStore
+  readonly checkpoints: CheckpointEngine
+  readonly config: Config
+  readonly env: Env
+  readonly log: Logger
+  /** Whether the store has refused a write of any kind for lack of space. */
+  readonly isFull: () => boolean
+}
+
+const DELETIONS_AT_ONCE = 16
+/** How long a request waits for its journal entry once the files are deleted. */
+const RECORD_WAIT_MS = 5000
+
+/**
+ * Deletes the files that have expired by the configs of `topic`. `record` writes these configs to the journal whenever there is space, and
+ * tells whether it did. Returns null if nothing has expired.
+ */
+export async function expireInFullStore(
+  topic: TopicRecord,
+  record: () => Promise<boolean>,
+  parts: FullStoreParts,
+): Promise<'recorded' | TopicError | null> {
+  const { store, env, log } = parts
+  try {
+    const keys = await expiredKeys(topic, parts)
+    if (keys.length === 0) return null
+    log.warn({ topic: topic.name, files: keys.length }, 'the store is full, so expired files are deleted before their table is changed')
+    const unrecorded = (err?: unknown): false => {
+      log.error({ topic: topic.name, err }, 'the shorter retention of a topic was not recorded: set it again')
+      return false
+    }
+    const recorded = record().then(isRecorded => isRecorded || unrecorded(), unrecorded)
+    await atOnce(DELETIONS_AT_ONCE, keys, async key => {
+      await bucketOf(store)?.deleteVersions(key)
+      await store.delete([key])
+    })
+    if ((await withTimeout(env.clock, RECORD_WAIT_MS, recorded)) === true) return 'recorded'
+    return topicError(
+      KafkaError.REQUEST_TIMED_OUT,
+      `The object store is full. The expired files of ${topic.name} are deleted, but the change is not recorded yet. Repeat it until it succeeds.`,
+    )
+  } catch (error) {
+    if (!(error instanceof StoreError || error instanceof DeltaError)) throw error
+    if (error instanceof DeltaError && error.kind === 'missing') return null
+    const message = `The object store is full, and the expired files of ${topic.name} could not all be deleted: ${error.message}`
+    return topicError(KafkaError.KAFKA_STORAGE_ERROR, message)
+  }
+}
+
+async function expiredKeys(topic: TopicRecord, { store, checkpoints, config, env: { clock } }: FullStoreParts): Promise<string[]> {
+  // A full store may have kept a changed setting from the record of the topic, so only the topic's own limits count.
+  const rule = logConfigOfTopic({ ...topic, inherited: { ...topic.inherited, 'retention.ms': '-1', 'retention.bytes': '-1' } }, config)
+  if (!inherits(topic) || isMirror(topic) || retentionLimits(rule, clock.now()) === null) return []
+  const { snapshot } = await loadTable(store, clock, topic.location, checkpoints, withoutColumnStats)
+  return isTableOf(snapshot.metadata, topic.id)
+    ? expiredFiles(snapshot, rule, clock.now()).map(({ key }) => `${topic.location}/${key}`)
+    : []
+}

@@ -1,0 +1,172 @@
+/** Bayou deletes only what somebody has asked it to delete. */
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { test } from 'node:test'
+import type { TestContext } from 'node:test'
+import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
+import { realEnv } from '../../src/runtime/real-env.ts'
+import { growthPerDay } from '../../src/topics/growth.ts'
+import { Journal } from '../../storage/journal/journal.ts'
+import { MemoryStore } from '../../storage/objects/memory-store.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
+import type { PutOutcome } from '../../storage/objects/object-store.ts'
+import { alterTopic, batchOf, produceOk, readFrom } from '../api/support.ts'
+import { eventually } from '../support/broker.ts'
+import { TestCluster } from '../support/cluster.ts'
+
+type Flags = Record<string, string>
+
+const DAY_MS = 86_400_000
+
+/** While it is full, it refuses all writes. The deletion of a data file ends that. */
+class FillingStore extends MemoryStore {
+  isFull = false
+
+  override async put(key: string, body: readonly Uint8Array[]): Promise<void> {
+    this.#assertSpace()
+    await super.put(key, body)
+  }
+
+  override async putIfAbsent(key: string, body: readonly Uint8Array[]): Promise<PutOutcome> {
+    this.#assertSpace()
+    return await super.putIfAbsent(key, body)
+  }
+
+  override async delete(keys: readonly string[]): Promise<void> {
+    await super.delete(keys)
+    if (keys.some(key => key.includes('/data/'))) this.isFull = false
+  }
+
+  #assertSpace(): void {
+    if (this.isFull) throw new StoreError('full', 'no space left')
+  }
+}
+
+async function scene(t: TestContext, flags: Flags = {}) {
+  const store = new FillingStore()
+  const cluster = await TestCluster.start(0, { store, flags: { '--log-retention-check-interval-ms': '200' } })
+  t.after(() => ((store.isFull = false), cluster.stop()))
+  let broker = await cluster.add(0, flags)
+  const topic = (name: string) => broker.services.topics.byName(name)!
+  const shard = async (name: string) => (await cluster.leaderOf(topic(name).id)).engine.shardOf(topic(name).id, 0)!
+  const create = (name: string, configs: Flags = {}) => cluster.createTopic(name, broker, -1, configs)
+  await create('t')
+  return {
+    store,
+    topic,
+    shard,
+    create,
+    connect: () => broker.connect(),
+    async write(name: string): Promise<void> {
+      await produceOk(await broker.connect(), { name }, batchOf([{ value: randomBytes(10_000) }]))
+      const led = await shard(name)
+      await eventually('the resumption of the table', () => led.phase === 'flushing')
+      await led.flushForRead()
+    },
+    async restart(next: Flags = {}): Promise<void> {
+      await broker.stop()
+      broker = await cluster.add(0, next)
+    },
+    /** Stops the broker, and leaves the record of the topic as 0.10.0 has it. */
+    async forget(): Promise<void> {
+      const { id, configs } = topic('t')
+      await broker.stop()
+      const journal = await Journal.open(store, realEnv)
+      await journal.append(() => [{ type: 'topic-configs-set', id, configs, inherited: {} }])
+      await journal.close()
+    },
+    /** Waits until clients see the retention, and checks that the leader applies it. */
+    async hasRetention(name: string, ms: number): Promise<void> {
+      const resources = [{ resourceType: 2, resourceName: name, configurationKeys: ['retention.ms'] }]
+      const client = await broker.connect()
+      const shown = async () => (await client.send(DescribeConfigs, 4, { resources })).results[0]!.configs[0]!.value
+      await eventually(`the retention ${ms}`, async () => (await shown()) === String(ms))
+      assert.equal((await shard(name)).config.retention?.ms, ms)
+    },
+  }
+}
+
+test('a new topic has one partition and keeps its records', async t => {
+  const { topic, hasRetention, restart } = await scene(t)
+  assert.equal(topic('t').partitions, 1)
+  await hasRetention('t', -1)
+  await restart()
+  await hasRetention('t', -1)
+})
+
+test('a setting reaches existing topics, and its absence changes none', async t => {
+  const { shard, create, restart, hasRetention } = await scene(t)
+  await restart({
+    '--log-retention-ms': String(DAY_MS),
+    '--log-retention-bytes': '1000000',
+    '--log-cleanup-policy': 'compact,delete',
+    '--log-cleaner-min-compaction-lag-ms': '60000',
+    '--log-cleaner-delete-retention-ms': String(9 * DAY_MS),
+  })
+  await hasRetention('t', DAY_MS)
+  const { retention, compaction } = (await shard('t')).config
+  assert.partialDeepStrictEqual([retention, compaction], [{ bytes: 1_000_000 }, { minLagMs: 60_000, deleteRetentionMs: 9 * DAY_MS }])
+  await restart()
+  assert.partialDeepStrictEqual((await shard('t')).config, { retention, compaction })
+  await create('new')
+  await hasRetention('new', -1)
+  await restart({ '--log-retention-ms': '-1' })
+  await hasRetention('t', -1)
+})
+
+test('a topic of an earlier release keeps seven days', async t => {
+  const { forget, restart, hasRetention } = await scene(t)
+  await forget()
+  await restart()
+  await hasRetention('t', 7 * DAY_MS)
+})
+
+test('a start without the setting on which a topic of an earlier release depends is refused, until the topic has its value', async t => {
+  const forever = { '--log-retention-ms': '-1' }
+  const { forget, restart, hasRetention } = await scene(t, forever)
+  await forget()
+  await assert.rejects(restart(), /the last start had log\.retention\.ms=-1, and without it topics such as t /)
+  await restart(forever)
+  await hasRetention('t', -1)
+  await restart()
+  await hasRetention('t', -1)
+})
+
+test('only topics without a limit report their growth', async t => {
+  const { create, write, shard } = await scene(t)
+  await create('limited', { 'retention.ms': String(DAY_MS) })
+  for (const name of ['t', 'limited']) await write(name)
+  const { bytes } = (await shard('t')).table.snapshot
+  const { createdMs } = (await shard('t')).record
+  const after = async (name: string, days: number) => growthPerDay(await shard(name), createdMs + days * DAY_MS)
+  assert.ok(bytes > 10_000)
+  assert.deepEqual([await after('t', 0), await after('t', 2), await after('t', 8)], [bytes, Math.round(bytes / 2), 0])
+  assert.equal(await after('limited', 0), null)
+})
+
+test('a shorter retention frees a full store, and no other change deletes anything', async t => {
+  const { store, create, write, shard, topic, connect } = await scene(t)
+  await create('other')
+  for (const name of ['t', 't', 'other']) await write(name)
+  const files = async (name: string) => (await store.list(`${topic(name).location}/data/`)).length
+  const client = await connect()
+  const before = await files('t')
+  store.isFull = true
+  await assert.rejects(alterTopic(client, { name: 't' }, 'retention.ms', String(DAY_MS)), /The object store is full/)
+  assert.equal(await files('t'), before)
+
+  await eventually(
+    'the change',
+    () =>
+      alterTopic(client, { name: 't' }, 'retention.ms', '1').then(
+        () => true,
+        () => false,
+      ),
+    30_000,
+  )
+  assert.deepEqual([await files('t'), await files('other'), topic('t').configs['retention.ms']], [0, 1, '1'])
+  const { table, logs } = await shard('t')
+  await eventually('the table without the files', () => logs[0]!.logStartOffset === 2 && table.snapshot.bytes === 0, 30_000)
+  await write('other')
+  assert.equal((await readFrom(client, topic('other'))).length, 2)
+})
