@@ -14,7 +14,7 @@ import { MB, atRest, flushed } from './parts.ts'
 /** So much JSON is generated, and sent several times to each topic. */
 const DISTINCT_BYTES = 10 * MB
 const BATCH_BYTES = 0.9 * MB
-const args = [...replayArgs, '--num-partitions', '1', '--table-flush-interval-ms', '1000', '--table-compaction-enable', 'false']
+const args = [...replayArgs, '--table-flush-interval-ms', '1000', '--table-compaction-enable', 'false']
 const formats = ['json', 'schema'] as const
 
 type Format = (typeof formats)[number]

@@ -4,7 +4,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'topics list': ['bayou topics list --all'],
   'topics create': ['bayou topics create orders -p 6 --config bayou.value.format=auto'],
   'topics describe': ['bayou topics describe orders'],
-  'topics alter': ['bayou topics alter orders --config retention.ms=-1'],
+  'topics alter': ['bayou topics alter orders --config retention.ms=604800000'],
   'topics trim': ['bayou topics trim orders --partition 0 --before 1000'],
   'topics delete': ['bayou topics delete orders'],
   'topics undelete': ['bayou topics undelete orders --as orders-restored'],

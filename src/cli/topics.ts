@@ -29,7 +29,7 @@ interface Options {
 const deleting = /retention\.(ms|bytes)$|^cleanup\.policy$/
 
 export function topics(command: Command, cli: Cli): void {
-  const config = ['-c, --config <name=value>', 'topic config, such as retention.ms=-1 (repeatable)', pairs] as const
+  const config = ['-c, --config <name=value>', 'topic config, such as retention.ms=86400000 (repeatable)', pairs] as const
   const sub = subcommandsOf(command, { topic: 'topic name' })
   onBroker(
     sub('list', 'list the topics')
