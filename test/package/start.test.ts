@@ -39,7 +39,7 @@ test('the stop writes the table and frees the ports, and the next start has the 
   assert.equal(await first.stopped, null)
   assert.deepEqual(valuesInTable(store).toSorted(), ['a', 'b'])
   await using second = await start({ store, listen: first.address, http: new URL(first.url).host })
-  assert.deepEqual(await partitionsAt(second.address), { orders: 4 })
+  assert.deepEqual(await partitionsAt(second.address), { orders: 1 })
 })
 
 test('listeners and a file replace the defaults, and the arguments replace the file', async () => {

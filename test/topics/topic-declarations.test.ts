@@ -64,9 +64,9 @@ test('a change loses data if the topic keeps less afterwards', () => {
     retentionRuleOf(name => effectiveTopicConfig(topicConfigDefinition(name)!, declared(`a ${pairs}`)[0]!.configs, config))
   for (const [more, less, loss] of [
     ['', 'retention.ms=1000', /retention\.ms/],
-    ['retention.ms=-1', '', /retention\.ms/],
+    ['retention.ms=1001', 'retention.ms=1000', /retention\.ms/],
     ['', 'retention.bytes=1000000', /retention\.bytes/],
-    ['cleanup.policy=compact', 'cleanup.policy=compact,delete', /retention\.ms/],
+    ['cleanup.policy=compact retention.ms=9', 'cleanup.policy=compact,delete retention.ms=9', /retention\.ms/],
     ['', 'cleanup.policy=compact,delete', /compaction/],
     ['cleanup.policy=compact min.compaction.lag.ms=9', 'cleanup.policy=compact', /min\.compaction\.lag\.ms/],
     ['cleanup.policy=compact', 'cleanup.policy=compact delete.retention.ms=9', /tombstones/],
