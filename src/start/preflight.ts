@@ -1,4 +1,4 @@
-/** Finds for `bayou config` the security problems that would stop a start. It reads the files and the store that the settings name. */
+/** Finds for `bayou config` the problems that would stop a start. It reads the files and the store that the settings name. */
 import { isAttached } from '../../storage/journal/locations.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
@@ -20,6 +20,7 @@ import { configuredAcls } from '../metadata/acl-store.ts'
 import { listItems } from '../metadata/config-values.ts'
 import { realEnv } from '../runtime/real-env.ts'
 import { SecuritySettingError } from '../security/setting-error.ts'
+import { absentRetention } from '../topics/inherited-settings.ts'
 
 const STORE_WAIT_MS = 15_000
 
@@ -41,7 +42,7 @@ export async function preflight(loaded: LoadedConfig): Promise<Preflight> {
   const state = await stateOf(config)
   if (typeof state === 'string') notes.push(`the settings were not compared with the cluster, because its store cannot be read: ${state}`)
   else if (state !== null) {
-    problems.push(...absentSecurity(state, loaded))
+    problems.push(...absentSecurity(state, loaded), ...absentRetention(state, config, loaded.origins))
     notes.push(...outsideDefaults(state, config))
   }
   return { problems, notes }
