@@ -72,6 +72,7 @@ export class TestBroker {
       readonly flushBytes?: number
       readonly maxMessageBytes?: number
       readonly pollIntervalMs?: number
+      readonly timestampAfterMaxMs?: number
       readonly segment?: SegmentConfig
       readonly compaction?: CompactionConfig
       readonly retention?: RetentionConfig
@@ -112,6 +113,7 @@ export class TestBroker {
         flushBytes: settings.flushBytes ?? config.flushBytes,
         maxMessageBytes: settings.maxMessageBytes ?? config.maxMessageBytes,
         ...(settings.pollIntervalMs !== undefined && { pollIntervalMs: settings.pollIntervalMs }),
+        timestampAfterMaxMs: settings.timestampAfterMaxMs ?? config.timestampAfterMaxMs,
         segment: settings.segment ?? config.segment,
         ...(settings.isJson === true && { values: { columnsMax: 200 } }),
         ...(settings.retention && { retention: settings.retention }),

@@ -17,7 +17,7 @@ export const HOUR = 3_600_000
 export const DAY = 24 * HOUR
 export const location = 'topics/orders'
 
-type Settings = Pick<NonNullable<Parameters<typeof TestBroker.start>[2]>, 'retention' | 'tableRetentionMs'> & {
+type Settings = Pick<NonNullable<Parameters<typeof TestBroker.start>[2]>, 'retention' | 'tableRetentionMs' | 'timestampAfterMaxMs'> & {
   readonly maintenance?: Partial<TableMaintenanceOptions>
 }
 

@@ -12,7 +12,11 @@ import { FollowedTopic, HOUR } from './followed-topic.ts'
  * timestamp. The retention is six hours.
  */
 async function withSpanningFile(hours: readonly [number, number, number], middleBytes = 5000): Promise<FollowedTopic> {
-  const topic = await FollowedTopic.start({ retention: { ms: 6 * HOUR, bytes: -1 }, maintenance: { mergesFiles: false } })
+  const topic = await FollowedTopic.start({
+    retention: { ms: 6 * HOUR, bytes: -1 },
+    timestampAfterMaxMs: 6 * HOUR,
+    maintenance: { mergesFiles: false },
+  })
   const { env, shard } = topic
   const log = topic.broker.log(topic.id, 0)
   const endMs = env.clock.now() + Math.max(...hours) * HOUR

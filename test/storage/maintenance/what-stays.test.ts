@@ -96,9 +96,9 @@ simulated(
   async scene => {
     const nowMs = Math.floor(scene.env.clock.now())
     await send(scene, 0, 'old=1')
-    await send(scene, 0, 'a=1', nowMs + hour + 5 * minute)
+    await send(scene, 0, 'a=1', nowMs + 10 * minute)
     await send(scene, 0, 'a!')
-    await scene.env.clock.sleep(nowMs + 2 * hour - scene.env.clock.now())
+    await scene.env.clock.sleep(nowMs + 65 * minute - scene.env.clock.now())
     await trim(scene, 0, 3)
     assert.equal(await rowsAfter(scene, minute), 'a! a=1')
     assert.equal(await rowsAfter(scene, 5 * minute), '')
