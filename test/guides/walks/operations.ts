@@ -17,7 +17,7 @@ export const walks: Walks = {
     await reader.block('openssl req', { prints: / 1 brokers:/ })
 
     reader.save('tls.yaml', 'listener.security.protocol.map', 'ssl.client.auth')
-    await reader.sh('cp tls.crt ca.crt\nbayou serve --config tls.yaml')
+    await reader.sh('cp tls.crt ca.crt\nbayou serve --config tls.yaml --store tls-data')
     const withCertificate =
       '-X security.protocol=SSL -X ssl.ca.location=ca.crt -X ssl.certificate.location=tls.crt -X ssl.key.location=tls.key'
     await reader.sh(`kcat -b 127.0.0.1:9092 -L\nkcat -b 127.0.0.1:9093 -L ${withCertificate}`, { prints: / 1 brokers:[^]* 1 brokers:/ })
