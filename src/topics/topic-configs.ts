@@ -312,7 +312,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: oneOf(['basic', 'full']),
     isKeyword: true,
     documentation:
-      'Type inference for new JSON columns. `basic`: arrays and timestamps are stored as strings. `full`: arrays become lists, and timestamps and dates get native types.',
+      'Accepted and ignored. In all formats, new JSON columns store arrays as lists, and timestamps and dates with native types.',
   },
   {
     name: 'bayou.value.json.hints',
@@ -320,7 +320,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     default: '',
     check: jsonHints,
     documentation:
-      'Type hints for JSON fields, as comma-separated PATH:TYPE pairs, such as **.price:decimal(10,2),ts_ms:epoch-millis,labels:map. Hints imply bayou.value.json.types=full.',
+      'Type hints for JSON fields, as comma-separated PATH:TYPE pairs, such as **.price:decimal(10,2),ts_ms:epoch-millis,labels:map.',
   },
   {
     name: 'bayou.value.columns.max',

@@ -88,7 +88,7 @@ function jsonHintsOf(value: Value): { jsonHints?: readonly Hint[] } {
   // hints.
   const hints = parseHints(value('bayou.value.json.hints'))
   if (typeof hints === 'string') return { jsonHints: [] }
-  return hints.length > 0 || value('bayou.value.json.types') === 'full' ? { jsonHints: hints } : {}
+  return hints.length > 0 ? { jsonHints: hints } : {}
 }
 
 function validationOf(value: Value): Pick<TopicLogConfig, 'validation'> {

@@ -45,10 +45,7 @@ export class FieldNode {
   readonly byField = new Map<string, FieldNode>()
   /** Fields of the object for which no column was left. */
   readonly refused = new Set<string>()
-  /** Number of the last document with a value for the column. */
-  lastDocument = 0
-  /** The number of the object's fields in the current document so far (`width`), and the most in any document (`widest`). */
-  width = 0
+  /** The most fields that the object has in any document. */
   widest = 0
 
   constructor(parent: FieldNode | null, name: string, type: FieldNode['type'], isNew: boolean, leaf: number) {
@@ -86,11 +83,6 @@ export class FieldNode {
     if (typeof shape === 'string') return this.leaf >= 0 && shape !== 'struct' ? [this, shape] : null
     if ('element' in shape) return this.type === 'list' ? this.element.leafFor(shape.element) : null
     return this.type === 'map' && this.key.type === shape.key ? this.value.leafFor(shape.value) : null
-  }
-
-  /** Counts one more field of the object in the current document. */
-  countField(): void {
-    if (++this.width > this.widest) this.widest = this.width
   }
 }
 

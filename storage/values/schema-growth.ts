@@ -3,7 +3,7 @@
  * current file has may still change: then the file is encoded again with the new type. With `widens`, a column of the table notes the type
  * that it would need, and the table is backfilled later (`maintenance/backfill/`).
  *
- * JSON asks with `child` or `inferred`, and takes the type that a column has. A format with a schema asks with `column`, from the top down:
+ * JSON asks with `inferred`, and takes the type that a column has. A format with a schema asks with `column`, from the top down:
  *
  *     const items = schema.column(schema.root, 'items', { element: 'struct' })
  *     const id = schema.column(items.element, 'id', 'long')
@@ -15,7 +15,7 @@ import { FieldNode, nodesBelow, shapeName, sizeOf } from './field-node.ts'
 import type { Shape } from './field-node.ts'
 import type { LeafType } from './leaf-column.ts'
 import { MissedFields } from './missed-fields.ts'
-import type { MissCounter, MissReason } from './missed-fields.ts'
+import type { MissReason } from './missed-fields.ts'
 import { isRepeatedStep, listStep, mapStep } from './repeats.ts'
 import { columnName, groupKind, keyColumn, keyOwner, ownedBy, ownerOf, pathName, schemaColumn, schemaOwner } from './value-fields.ts'
 import type { ColumnPath, ValueField } from './value-fields.ts'
@@ -39,15 +39,12 @@ export interface GrowthLimits {
   readonly isWatched?: (field: string) => boolean
 }
 
-/** The column type that a value needs. Null for a null value, which implies no type. */
-export type ValueType = LeafType | 'struct' | null
-
 /**
  * Maximum number of leaves for declared fields with the format `auto`. Change events of a table with 2,000 columns have each column twice.
  */
 export const declaredColumnsMax = 4096
-/** Deepest nesting of structs. Objects below it are JSON text. */
-const depthMax = 8
+/** Maximum number of new structs in a file, for each column that the limit allows. */
+const structsPerColumn = 8
 /** Maximum number of steps in a path: one for a struct, two for a list or map. Readers parse the schema of a table by recursion. */
 export const pathLengthMax = 32
 /** Names beyond this length get no column. */
@@ -122,12 +119,7 @@ export class ValueSchema {
     return this.#fieldsOf(this.root, newOnly)
   }
 
-  /** Returns the column of a field, or why it has none; null if it needs none yet. */
-  child(parent: FieldNode, field: string, value: ValueType): FieldNode | MissReason | null {
-    return this.inferred(parent, field, typeAt(value, parent.path.length))
-  }
-
-  /** As `child`, with lists and maps. The caller keeps paths within `pathLengthMax`. */
+  /** Returns the column of a field, or why it has none; null if it needs none yet. The caller keeps paths within `pathLengthMax`. */
   inferred(parent: FieldNode, field: string, type: Shape | null): FieldNode | MissReason | null {
     if (field === '' || field === schemaOwner || field.length > nameLengthMax) return type === null ? null : 'name'
     const known = parent.byField.get(field)
@@ -156,7 +148,7 @@ export class ValueSchema {
 
   #withinLimit(parent: FieldNode, field: string, name: string, type: Shape): FieldNode | 'limit' {
     // Empty objects have no leaves, so the limit of columns does not count them.
-    if (this.#isFixed || (sizeOf(type).steps > 0 && this.#newStructs >= this.#columnsMax * depthMax)) return 'limit'
+    if (this.#isFixed || (sizeOf(type).steps > 0 && this.#newStructs >= this.#columnsMax * structsPerColumn)) return 'limit'
     if (this.leaves.length + sizeOf(type).leaves <= Math.max(this.leaves.length, this.#columnsMax))
       return this.#own(this.#addShape(parent, name, type), field, true)
     if (parent.refused.size < refusedMax) parent.refused.add(field)
@@ -252,17 +244,15 @@ export class ValueSchema {
   }
 
   /** Records that a value does not fit a column. If the column is new, it gets another type in the next encoding attempt. */
-  widen(node: FieldNode, value: ValueType): void {
+  widen(node: FieldNode, type: LeafType): void {
     const before = node.wanted ?? node.type
     if (this.widens) {
-      const wider = value === null || value === 'struct' ? null : this.widerType(node, value)
+      const wider = this.widerType(node, type)
       if (wider !== null) this.#want(node, wider)
       return
     }
-    if (!node.isNew && before === 'long' && value === 'double') node.hasFraction = true
-    if (this.#isFixed || !node.isNew || node.isStated || before === 'string' || before === 'other') return
-    const type = typeAt(value, node.path.length - 1)
-    if (type === null || type === before) return
+    if (!node.isNew && before === 'long' && type === 'double') node.hasFraction = true
+    if (this.#isFixed || !node.isNew || node.isStated || before === 'string' || before === 'other' || type === before) return
     node.wanted = (before === 'long' && type === 'double') || (before === 'double' && type === 'long') ? 'double' : 'string'
   }
 
@@ -270,13 +260,6 @@ export class ValueSchema {
   widerType(node: FieldNode, value: LeafType): LeafType | null {
     const isFixed = node.leaf < 0 || node.isDeclared || (node.isStated && /^(date|time)/.test(node.type))
     return isFixed ? null : inferredType(node.type as LeafType, value)
-  }
-
-  /** The counter for values of a field of `object` that are in no column. */
-  missOf(object: FieldNode, field: string, reason: MissReason): MissCounter {
-    let name = reason === 'map' ? '*' : field
-    for (let node = object; node.parent !== null; node = node.parent) name = `${node.owner}.${name}`
-    return this.missed.counter(name, reason)
   }
 
   /**
@@ -427,8 +410,4 @@ function kindOf({ name, type }: ValueField): FieldNode['type'] {
   if (typeof type === 'string') return type
   if (isRepeatedStep(name)) return 'repeated'
   return groupKind(type)
-}
-
-function typeAt(value: ValueType, depth: number): ValueType {
-  return value === 'struct' && depth >= depthMax ? 'string' : value
 }

@@ -32,17 +32,17 @@ export class AlignedLevels {
   readonly #members = new Map<LeafColumn, Member>()
   readonly #rows: number
 
-  /** A struct is not null in a row if one of its leaves says so, or if the row is in `objectRows`, by `pathName`. */
-  constructor(leaves: readonly LeafColumn[], objectRows: ReadonlyMap<string, readonly number[]>, rows: number) {
+  /** A struct is not null in a row if one of its leaves says so. */
+  constructor(leaves: readonly LeafColumn[], rows: number) {
     this.#rows = rows
     for (const leaf of leaves) this.#members.set(leaf, { leaf, reach: reachOf(leaf, rows), siblings: null })
     let nested = [...this.#members.values()]
     for (let depth = 1; (nested = nested.filter(({ leaf }) => leaf.depth > depth)).length > 0; depth++) {
-      for (const [name, members] of Map.groupBy(nested, ({ leaf }) => pathName(leaf.path.slice(0, depth)))) {
+      for (const members of Map.groupBy(nested, ({ leaf }) => pathName(leaf.path.slice(0, depth))).values()) {
         const lacking = members.filter(({ reach }) => lacksRows(reach, depth, rows))
         if (lacking.length === 0) continue
         if (repetitionOf(members[0]!.leaf.path.slice(0, depth)) > 0) this.#alignElements(members, lacking, depth)
-        else this.#alignStruct(members, lacking, depth, objectRows.get(name) ?? [])
+        else this.#alignStruct(members, lacking, depth)
       }
     }
   }
@@ -57,11 +57,10 @@ export class AlignedLevels {
     return { definition, repetition: repeats?.levels.subarray(0, entries) ?? null }
   }
 
-  #alignStruct(members: readonly Member[], lacking: readonly Member[], depth: number, objectRows: readonly number[]): void {
+  #alignStruct(members: readonly Member[], lacking: readonly Member[], depth: number): void {
     const isPresent = new Uint8Array(this.#rows)
     if (lacking.length < members.length) isPresent.fill(1)
     else for (const { reach } of members) notePresent(reach, depth, isPresent)
-    for (const row of objectRows) isPresent[row] = 1
     for (const member of lacking) if (raise(member, depth, isPresent)) this.isRaised = true
   }
 

@@ -1,13 +1,13 @@
 /** The formats of values, and which of them a stored row has. */
 import { formPrinter } from './json-forms/form-printer.ts'
 import type { Hint } from './json-forms/hints.ts'
-import { DocumentReader } from './json/document-reader.ts'
 import { jsonPrinter } from './json/prefixes.ts'
 import { layoutPrinter } from './layout/layout-template.ts'
 import type { ValueFormat } from './value-format.ts'
 
 export const valueFormats = {
-  json: { reader: (schema, columns) => new DocumentReader(schema, columns), printer: jsonPrinter },
+  /** Only releases up to 0.10.0 wrote these templates. */
+  json: { printer: jsonPrinter },
   jsonform: { printer: formPrinter },
   avro: { printer: layoutPrinter },
   protobuf: { printer: layoutPrinter },
@@ -20,7 +20,7 @@ export interface RecordFormats {
    * what each value is (`auto/auto-reader.ts`).
    */
   readonly format?: 'bytes' | 'json' | 'schema' | 'auto'
-  /** Set if JSON values have columns of all types, and not only of the basic ones. */
+  /** The types that the topic's config gives to fields of JSON values. */
   readonly jsonHints?: readonly Hint[]
   /** Absent if keys have no typed columns. */
   readonly keyFormat?: 'schema' | 'auto'

@@ -9,7 +9,7 @@ import { Scene, auto } from './scene.ts'
 const maxMessageBytes = 1e6
 const times = (count, text) => Array(count).fill(text)
 
-const formats = { auto, json: { format: 'json', columnsMax: 200 }, 'json with lists': { format: 'json', columnsMax: 200, jsonHints: [] } }
+const formats = { auto, json: { format: 'json', columnsMax: 200 } }
 for (const [name, values] of Object.entries(formats))
   test(`with ${name}, a column has the last value of a field that comes twice, which is no flaw`, () =>
     Scene.run({ values, maxMessageBytes }, async scene => {

@@ -51,7 +51,7 @@ const kinds: ReadonlyMap<unknown, ChangeEvent['kind']> = new Map([
 const placeholders = Array.from(new Set(connectors.values().flatMap(connector => connector.placeholders)), text => Buffer.from(text))
 /**
  * The values that count as placeholders, which a connector sends for a large value that an UPDATE has left unchanged. A value that merely
- * contains one is ordinary. With `bayou.value.json.types=basic` a list is stored as JSON text, so the text of a list of one placeholder
+ * contains one is ordinary. A STRING column stores a list as JSON text, so the text of a list of one placeholder
  * counts too.
  */
 const wholePlaceholders = placeholders.flatMap(text => [text, Buffer.from(JSON.stringify([text.toString()]))])

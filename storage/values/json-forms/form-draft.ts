@@ -154,7 +154,7 @@ export class FormDraft {
     if (notes.spellings.length > 0 && notes.spellings.every(fits)) return true
     let kept = notes.spellings.filter(fits)
     if (kept.length === 0) {
-      const names = slot.item === null ? spellingsOf(slot.column!.type, slot.hint, this.#written(), this.#slots.isAuto) : keySpellings
+      const names = slot.item === null ? spellingsOf(slot.column!.type, slot.hint, this.#written()) : keySpellings
       kept = names.map(name => spellingOf(slot, name)).filter(fits)
     }
     if (kept.length === 0) return false

@@ -28,13 +28,19 @@ import { TraceTexts } from './trace-texts.ts'
 /** Maximum number of members without a column that are remembered per object. */
 const strangersMax = 2000
 
+/**
+ * The formats `json` and `schema` store the envelope of Kafka Connect like any other message. Its schema stays text, which takes one
+ * column, and from which `current/debezium/declared-scales.ts` reads the scales of decimals.
+ */
+const connectFields = 'schema.fields'
+
 /** The field name used for a payload that is not a struct. */
 export const onlyField = 'value'
 
 export interface SlotOptions {
   readonly hints: readonly Hint[]
-  /** For the format `auto`, which has further types and spellings. */
-  readonly isAuto?: boolean
+  /** Set for the format `auto`. Otherwise a stray gets no column, and no column of the table passes its name to another type. */
+  readonly takesStrays?: boolean
   /** The struct whose fields are those of the documents. Default: the row. */
   readonly parent?: FieldNode
   /** Set if the documents are the payloads of Kafka Connect envelopes: the type that the envelope's schema declares. */
@@ -50,7 +56,6 @@ export interface News {
 
 export class Slots {
   readonly root: Slot
-  readonly isAuto: boolean
   /** What a document is: an object, an object or null, or the value of `onlyField`. */
   readonly documents: 'object' | 'nullable' | 'bare'
   readonly takesStrays: boolean
@@ -71,12 +76,11 @@ export class Slots {
   #bytes: Buffer = Buffer.alloc(0)
   #hasGrown = false
 
-  constructor(schema: ValueSchema, columns: TypedColumns, { hints, isAuto = false, parent = schema.root, payload }: SlotOptions) {
+  constructor(schema: ValueSchema, columns: TypedColumns, { hints, takesStrays = false, parent = schema.root, payload }: SlotOptions) {
     this.#schema = schema
     this.#columns = columns
     this.#hints = hints
-    this.isAuto = isAuto
-    this.takesStrays = isAuto && schema.widens
+    this.takesStrays = takesStrays && schema.widens
     this.root = new Slot(parent, parent.name, undefined)
     this.documents = payload === undefined ? 'object' : 'fields' in payload ? 'nullable' : 'bare'
     if (payload === undefined) return
@@ -213,7 +217,7 @@ export class Slots {
       const isScalar = found === kind.number || found === kind.boolean
       if (isNanAt(bytes, start) || (!isScalar && !slot.countsObjects)) return
       if (!hasScalar(bytes, start, end)) return candidates.countEmpty(node)
-      const shape = isScalar ? scalarType(bytes, start, end, this.#scan, true) : strayShape(bytes, treeOf(bytes, start, end), slot.depth)
+      const shape = isScalar ? scalarType(bytes, start, end, this.#scan) : strayShape(bytes, treeOf(bytes, start, end), slot.depth)
       // All numbers count as BIGINT, since the first fraction widens that column.
       if (shape !== 'string') candidates.count(node, found === kind.number ? 'long' : shapeName(shape))
     }
@@ -279,9 +283,10 @@ export class Slots {
     const hint = hintFor(this.#hints, name)
     const first = value.items.find(item => item.value.hasScalar)?.value
     if (hint?.type === 'string' || (first !== undefined && depth + 2 > pathLengthMax)) return 'string'
+    if (value.kind === kind.array && name === connectFields && !this.takesStrays) return 'string'
     if (value.kind === kind.array) return { element: this.#shapeOf(first!, name, depth + 2) }
     if (hint !== undefined && hint.type !== 'map') return hint.type
-    if (first === undefined) return scalarType(this.#bytes, value.start, value.end, this.#scan, this.isAuto)
+    if (first === undefined) return scalarType(this.#bytes, value.start, value.end, this.#scan)
     return hint === undefined ? 'struct' : { key: 'string', value: this.#shapeOf(first, `${name}.*`, depth + 2) }
   }
 
@@ -296,8 +301,8 @@ export class Slots {
   #slotOf(node: FieldNode, name: string): Slot | null {
     if (node.type === 'other' || (node.type === 'map' && node.key.type !== 'string')) return null
     const hint = hintFor(this.#hints, name)
-    // Under `auto`, the column that a hint has asked for may be of a wider type.
-    const counts = hint?.type === node.type || node.type === 'list' || (this.isAuto && node.isStated && hint?.type !== 'map')
+    // The column that a hint has asked for may be of a wider type.
+    const counts = hint?.type === node.type || node.type === 'list' || (node.isStated && hint?.type !== 'map')
     if (node.leaf >= 0) return this.#scalarSlot(node, name, counts ? hint : undefined)
     const slot = new Slot(node, name, counts ? hint : undefined)
     if (node.type === 'list' || node.type === 'map') {
@@ -310,7 +315,7 @@ export class Slots {
   #scalarSlot(node: FieldNode, name: string, hint: Hint | undefined): Slot {
     const slot = new Slot(node, name, hint)
     slot.column = this.#leafOf(node)
-    slot.read = scalarReader(slot.column.type, hint, this.isAuto)
+    slot.read = scalarReader(slot.column.type, hint)
     return slot
   }
 

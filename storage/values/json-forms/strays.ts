@@ -31,7 +31,7 @@ export function holds(slot: Slot, bytes: Buffer, value: JsonValue, widens?: Wide
   const sample = sampleOf(node.type)
   const fits = read(sample, 0, bytes, value.start, value.end, scan)
   sample.clearRow(0)
-  return fits || (hint === undefined && widens?.(node, neededType(sample.type, bytes, value.start, value.end, scan, true)) === true)
+  return fits || (hint === undefined && widens?.(node, neededType(sample.type, bytes, value.start, value.end, scan)) === true)
 }
 
 /**
@@ -47,7 +47,7 @@ function shapeOf(bytes: Buffer, all: readonly JsonValue[], depth: number): Shape
   const first = values.find(value => value.hasScalar)
   if (first === undefined || values.some(value => value.kind !== first.kind && !(isEmpty(value) && first.items.length > 0))) return 'string'
   if (first.items.length === 0) {
-    const types = new Set(values.map(({ start, end }) => scalarType(bytes, start, end, scan, true)))
+    const types = new Set(values.map(({ start, end }) => scalarType(bytes, start, end, scan)))
     return types.values().reduce((a, b) => joinedType(a, b) ?? 'string')
   }
   if (depth + 2 > pathLengthMax) return 'string'

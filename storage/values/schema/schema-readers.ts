@@ -1,6 +1,6 @@
 /** Puts values and keys into typed columns by their schemas, while one data file is written. */
 import { FieldNode } from '../field-node.ts'
-import { DocumentReader } from '../json/document-reader.ts'
+import { FormReader } from '../json-forms/form-reader.ts'
 import { LayoutReader } from '../layout/layout-reader.ts'
 import type { Layout } from '../layout/layout.ts'
 import type { ValueSchema } from '../schema-growth.ts'
@@ -61,10 +61,10 @@ export function valueDispatch(
 /** The fields of keys go into the struct `keyFields`. They have no template, because the column `key` keeps the bytes. */
 export function keyDispatch({ schemas }: SchemaOptions, schema: ValueSchema, columns: TypedColumns): SchemaDispatch {
   const parent = keyParent(schema)
-  let documents: DocumentReader | undefined
+  let documents: FormReader | undefined
   const json: Decoder = (bytes, _start, body, end, row) => {
     const root = parent()
-    if (root !== null) (documents ??= new DocumentReader(schema, columns, root)).fill(bytes, body, end, row)
+    if (root !== null) (documents ??= new FormReader(schema, columns, { hints: [], parent: root })).fill(bytes, body, end, row)
     return null
   }
   return new SchemaDispatch('key', {

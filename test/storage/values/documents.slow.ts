@@ -1,7 +1,7 @@
 /** JSON documents come back from typed columns byte for byte, or are refused; nothing in between. */
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { DocumentReader } from '../../../storage/values/json/document-reader.ts'
+import { FormReader } from '../../../storage/values/json-forms/form-reader.ts'
 import { floatText } from '../../../storage/values/json/json-numbers.ts'
 import { ValueSchema } from '../../../storage/values/schema-growth.ts'
 import type { ValueField } from '../../../storage/values/schema-growth.ts'
@@ -21,11 +21,11 @@ function take(documents: readonly (string | Uint8Array)[], table: readonly Value
   for (let attempt = 0; ; attempt++) {
     const schema = new ValueSchema(table, added, { columnsMax })
     const columns = new TypedColumns()
-    const reader = new DocumentReader(schema, columns)
+    const reader = new FormReader(schema, columns, { hints: [] })
     const fits = documents.map((document, row) => {
       // Neighbouring bytes must not matter.
       const bytes = Buffer.concat([Buffer.from('7"'), Buffer.from(document as string), Buffer.from('5}')])
-      return reader.read(new Uint8Array(bytes), 2, bytes.length - 2, row)
+      return reader.read(new Uint8Array(bytes), 2, 2, bytes.length - 2, row) === null
     })
     if (schema.needsOtherTypes && attempt < 8) {
       added = schema.fields(true)
@@ -232,7 +232,7 @@ describe('documents in typed columns', () => {
       schema.fields().map(({ name }) => name),
       ['value_value', 'value_Key', 'user', 'USER_2', 'User_3'],
     )
-    assert.deepEqual(printed, [documents[0], null, null])
+    assert.deepEqual(printed, documents)
   })
 
   it('what is no JSON object leaves no columns', () => {
@@ -259,12 +259,10 @@ describe('hostile documents', () => {
     assert.deepEqual(take([`{${'"a":{},'.repeat(200_000)}"b":1}`, '{"c":1}']).printed, [null, '{"c":1}'])
   })
 
-  it('empty objects with new names do not grow the schema without a limit', () => {
-    const { schema } = take(
-      Array.from({ length: 1000 }, (_, i) => `{"${i}":{}}`),
-      [],
-      10,
-    )
-    assert.equal(schema.root.children.size, 80)
+  it('objects with new names and no columns do not grow the schema without a limit', () => {
+    for (const [object, structs] of Object.entries({ '{}': 0, '{"":1}': 80 })) {
+      const documents = Array.from({ length: 1000 }, (_, i) => `{"${i}":${object}}`)
+      assert.equal(take(documents, [], 10).schema.root.children.size, structs)
+    }
   })
 })

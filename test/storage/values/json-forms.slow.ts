@@ -81,7 +81,7 @@ test('fields in many orders need no second copy', async () => {
 
 test('the id of a JSON Schema is in the template', () => {
   const columns = new TypedColumns()
-  const reader = new FormReader(new ValueSchema([], [], { columnsMax: 10 }), columns, [])
+  const reader = new FormReader(new ValueSchema([], [], { columnsMax: 10 }), columns, { hints: [] })
   const values = [1, 2, 1].map(id => Buffer.from([0, 0, 0, 0, id, ...Buffer.from(`{"l":[${id}]}`)]))
   const writer = new ValueWriter()
   for (const [row, value] of values.entries()) assert.equal(reader.read(value, 0, 5, value.length, row), null)
@@ -189,7 +189,7 @@ test('what does not fit is counted, and its message is stored as bytes', async (
 })
 
 test('columns of a table keep their types, and a later hint adds a column', async () => {
-  const table = new JsonTable(200, [column('price', 'decimal(10,2)')])
+  const table = new JsonTable(200, [column('price', 'decimal(10,2)'), column('l', 'string'), column('at', 'string')])
   const document = '{"l":[1],"at":"2026-03-01","ts":5,"price":1.5}'
   await table.flush([document])
   const { types, asBytes } = await tableOf('ts:epoch-millis', [[document]], table)

@@ -125,7 +125,7 @@ export async function tableOf(history: History): Promise<JsonTable> {
     for (const [i, [, row]] of rows.entries()) {
       // A row that is taken back leaves nothing.
       writers.at(-1)!(rows.at(-1)![1], file.columns.rows, 0, 0)
-      columns.clearRow(file.columns.rows)
+      for (const leaf of columns.leaves) leaf.clearRow(file.columns.rows)
       writers[i]!(row, file.columns.rows, 0, 0)
       file.columns.start(table.rows++, 1, 0)
       file.columns.key(Buffer.alloc(0), 0, -1)

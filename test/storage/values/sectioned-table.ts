@@ -15,7 +15,6 @@ export async function sectionedTable() {
     }
   })
   const table = new JsonTable()
-  table.jsonHints = []
   await table.flush(documents.map(document => JSON.stringify(document)))
   return { table, documents }
 }

@@ -89,7 +89,6 @@ test('strings come back from dictionaries, between nulls and empty lists', async
     }),
   )
   const small = new JsonTable()
-  small.jsonHints = []
   await small.flush(values, 100)
   assert.equal(small.valuesAsBytes, 0)
   assert.deepEqual((await small.consumed()).map(String), values)

@@ -27,7 +27,6 @@ export class JsonTable {
   fractions: string[] = []
   valuesAsBytes = 0
   rows = 0
-  /** See `RecordFormats.jsonHints`. */
   jsonHints: readonly Hint[] | undefined
   readonly #columnsMax: number
 

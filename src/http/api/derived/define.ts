@@ -46,7 +46,7 @@ interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly sampled: number | null
   /** Whether the source has fields that `found` lacks, for example because of the column limit. */
   readonly lacksColumns: boolean
-  /** Whether SQL reads the source's fields from schemaless JSON, in which times are strings. */
+  /** Whether SQL reads the source's fields from schemaless JSON, in which times may be strings. */
   readonly isTextInSql: boolean
   /** The Protobuf messages of its records, each as the root of its layout. */
   readonly messages: readonly Layout[]
@@ -113,7 +113,7 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
       : []
     if (times.length > 0)
       warnings.push(
-        `Expressions see ${times.slice(0, LISTED_MAX).join(', ')} of ${topic.name} as dates or as times in UTC. In SQL they are texts, unless the topic has bayou.value.format=auto, so the results may differ.`,
+        `Expressions see ${times.slice(0, LISTED_MAX).join(', ')} of ${topic.name} as dates or as times in UTC. In SQL they may be strings, unless the topic has bayou.value.format=auto, so the results may differ.`,
       )
   }
   for (const part of findings.impliedParts)
