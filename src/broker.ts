@@ -3,7 +3,6 @@
  * everything acknowledged before can be served and clients can connect.
  */
 import type { ClusterMember } from '../storage/cluster/member.ts'
-import { CurrentRows } from '../storage/current/current-rows.ts'
 import type { StorageEngine } from '../storage/engine/engine.ts'
 import { FreshTables } from '../storage/engine/fresh-tables.ts'
 import { within } from '../storage/tasks/timeout.ts'
@@ -177,10 +176,8 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   enforceUsers(broker, files.users, users)
   const enforceCopy = enforcingCopy(broker, files.declarations)
   started.broker = broker
-  const keyBytesMax = config['log.cleaner.dedupe.buffer.size']
-  const currentRows = new CurrentRows({ store: storage.store, clock: env.clock, parquet: workers, layouts: engine.layouts, keyBytesMax })
   const vendor = new CredentialVendor(broker)
-  started.catalog = new Catalog({ broker, store: storage.store, reader, parquet: workers, currentRows, vendor })
+  started.catalog = new Catalog({ broker, store: storage.store, reader, parquet: workers, vendor })
   const currentTables = new CurrentTables({
     config,
     env: broker.env,
@@ -202,7 +199,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   watchClusterGauges(metrics, engine, journal)
   metrics.watch({ unserved: () => unserved().length })
   metrics.watch({
-    flawedCurrentStates: () => currentTables.flawedCount(currentRows),
+    flawedCurrentStates: () => currentTables.flawedCount,
     currentTableBytes: () => currentTables.storedBytes,
     currentTableLagSeconds: () => currentTables.lagMs / 1000,
   })
@@ -233,7 +230,6 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     source,
     tables: started.tables,
     vendor,
-    currentRows,
     parquet: workers,
     history: new History(metrics.registry, env.clock, stopping),
     derivedProblems: () => derived.problems(),

@@ -268,7 +268,10 @@ export function sharedFilePath(uuid: string): string {
 /** Folder of a table for the files of its change data feed (Delta PROTOCOL, "Change Data Files"). */
 export const changeDataFolder = '_change_data'
 
-/** Folders of a table for its Iceberg metadata, by namespace. Because of the underscore, VACUUM leaves them alone. */
+/**
+ * Folders of a table for its Iceberg metadata. Because of the underscore, VACUUM leaves them alone. Only releases up to 0.10.0 wrote to
+ * `current`, but erasures must still clean it.
+ */
 export const icebergFolders = { topics: '_iceberg', current: '_iceberg_current' } as const
 
 /** `folder`: one of `icebergFolders`, with the location of its table. */

@@ -75,11 +75,7 @@ const srcStages: readonly (readonly string[])[] = [
 
 /** The table of the Parquet threads' jobs loads the code of each job, which lies with the feature whose rules it has. */
 const JOB_TABLE = 'storage/parquet/parquet-jobs.ts'
-const jobsOfLaterStages: ReadonlySet<string> = new Set([
-  'storage/current/latest-rows.ts',
-  'storage/erasure/find-rows.ts',
-  'storage/erasure/hidden-rows.ts',
-])
+const jobsOfLaterStages: ReadonlySet<string> = new Set(['storage/erasure/find-rows.ts', 'storage/erasure/hidden-rows.ts'])
 
 /** Packages that one folder keeps to itself. */
 const homes: readonly { readonly package: RegExp; readonly home: RegExp; readonly reason: string }[] = [

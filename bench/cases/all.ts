@@ -10,7 +10,6 @@ import { clusterCases } from './cluster.ts'
 import { commitCases } from './commits.ts'
 import { consumeCases } from './consume.ts'
 import { costCases } from './costs.ts'
-import { currentCases } from './current.ts'
 import { currentTableCases } from './current-table.ts'
 import { derivedCases } from './derived.ts'
 import { eventCases } from './events.ts'
@@ -47,7 +46,6 @@ export const cases: readonly Case[] = [
   ...burstCases,
   ...freshnessCases,
   ...icebergCases,
-  ...currentCases,
   ...currentTableCases,
   ...derivedCases,
   ...otherWriterCases,

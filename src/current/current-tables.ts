@@ -2,7 +2,6 @@
  * Maintains the current-state tables of the topics whose first shard this broker leads
  * (docs/internals/adr/0053-the-current-state-as-a-table.md).
  */
-import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import { currentTableOf } from '../../storage/current/location.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
@@ -47,14 +46,9 @@ export class CurrentTables {
     loop.start(CHECK_MS, () => this.#check())
   }
 
-  /**
-   * Counts the current-state tables that have flaws (differ from their source), plus the topics without such a table in which a request has
-   * found flaws.
-   */
-  flawedCount({ flaws }: Pick<CurrentRows, 'flaws'>): number {
-    const topics = flaws.size === 0 ? [] : [...this.#parts.journal.state.topics.values()]
-    const others = topics.filter(topic => flaws.has(topic.location) && currentTableOf(topic) === null)
-    return this.#maintained().filter(table => table.hasFlaws).length + others.length
+  /** The number of current-state tables that have flaws (differ from their source). */
+  get flawedCount(): number {
+    return this.#maintained().filter(table => table.hasFlaws).length
   }
 
   /** The longest time for which one of the tables has been behind its topic. */

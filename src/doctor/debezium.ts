@@ -88,8 +88,8 @@ export function* checkChanges(name: string, signs: ChangeSigns, hasCurrentTable:
     yield { id: 'debezium.key', severity: 'warning', subject, message, advice }
   } else if (!hasCurrentTable) {
     const message =
-      'The topic contains database change events, but has no current-state table. Without one, SQL queries miss large values that an UPDATE did not change. ' +
-      `Other differences from the source database are reported only after current.${name} has been queried, and only by the broker that served the query.`
+      'The topic contains database change events, but has no current-state table. ' +
+      `Without one, current.${name} is not in the Iceberg catalog, and SQL refuses it once the topic is large or has lost records.`
     const advice = `Run bayou topics alter ${name} -c bayou.value.format=auto -c bayou.current.table=true, or add both configs to topic.defaults.`
     yield { id: 'debezium.table', severity: 'info', subject, message, advice }
   }

@@ -1,6 +1,6 @@
 /**
- * Builds `current.<topic>` for a topic with a current-state table: the rows of that table, combined with the changes that are not upserted
- * yet.
+ * Builds `current.<topic>`: the rows of the topic's current-state table, combined with the changes that are not upserted yet. Without
+ * such a table, all records of the topic are upserted in memory.
  *
  * A *step* is as many of the records that wait for an upsert as fit into memory at once. A *flaw* is a known way in which a row may differ
  * from its source.
@@ -8,9 +8,10 @@
 import { Backlog, noRecords } from '../../storage/current/backlog.ts'
 import type { BacklogStep } from '../../storage/current/backlog.ts'
 import { TABLE } from '../../storage/current/debezium/moments.ts'
-import { DOUBTFUL, criteriaOf, droppedWarningsOf, formerColumnsIn, tableFlawsOf } from '../../storage/current/flaws.ts'
+import { DOUBTFUL, compactionFlawsOf, criteriaOf, droppedWarningsOf, formerColumnsIn, tableFlawsOf } from '../../storage/current/flaws.ts'
 import type { RowFacts } from '../../storage/current/flaws.ts'
-import { hasFirstRecords, mayHaveLost, withEdits } from '../../storage/current/losses.ts'
+import { currentTableOf } from '../../storage/current/location.ts'
+import { hasFirstRecords, mayHaveLost, notedStartOf, withEdits } from '../../storage/current/losses.ts'
 import { hasChangedColumns } from '../../storage/current/changed-columns.ts'
 import { appIds, fileFactsOf, withValues } from '../../storage/current/table-format.ts'
 import type { Facts, RowFlaw } from '../../storage/current/table-format.ts'
@@ -18,6 +19,7 @@ import { envelopesOf } from '../../storage/current/envelopes.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
 import { typingProgress } from '../../storage/delta/typing-progress.ts'
 import type { TypingProgress } from '../../storage/delta/typing-progress.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
 import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
 import { idHeaders } from '../../storage/values/schema/schema-ids.ts'
@@ -34,17 +36,18 @@ import { tableOf } from './tables.ts'
 import type { MaintainedRows, MaintainedTopic } from './view.ts'
 import { configsOf } from '../topics/topic-configs.ts'
 
-/** Returns null while there is no current-state table and the topic has more records than a query can apply by itself. */
+/** Returns null if the topic has no Delta table yet. Throws SqlError if the rows need a current-state table that does not exist. */
 export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<MaintainedRows | null> {
   const { job, id, topic, table, current, values, layouts, warnings } = maintained
   if (table.state === null) return null
   const source = { ...table, state: table.state }
   const progress = typingProgress(source.state, values)
+  const hasTable = currentTableOf(topic) !== null
   const start = startOf(maintained, source, progress)
-  if (start === null) return null
   const { step, upserted, isAnew } = start
   let { stored } = start
-  const readWith = (): Promise<ReadStep> => readStep({ job, id, source, values, layouts, stored, step, upserted, nowMs: 0 })
+  const readWith = (): Promise<ReadStep> =>
+    readStep({ job, id, source, values, layouts, stored, step, upserted, nowMs: 0, scalesDecimals: !hasTable })
   let read = await readWith()
   const isMistaken = ({ signs }: ReadStep, { isDatabase, keysHaveIds }: Facts): boolean =>
     isDatabase ? signs.keysHaveIds && !keysHaveIds : signs.isDatabase
@@ -67,7 +70,9 @@ export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<Mai
     waitsSinceMs: null,
   })
 
-  const { files: changed, flaws } = outcome
+  const { files: changed } = outcome
+  const scaled = new Set(read.columns.flatMap(({ field, isScaled }) => (isScaled ? `scale:${field.name}` : [])))
+  const isFlaw = (flaw: RowFlaw): boolean => !scaled.has(flaw)
   const columns = read.columns.map(({ field }) => field)
   const old = changed.length === 0 ? mounted : `(FROM ${mounted} WHERE NOT ${hasKeyOf(changedOf(id))})`
   const ofFiles = `SELECT ${read.columns.map(storedValue).join(', ')}, ${namesOf(storedColumns)}, ${fileColumn}, ${rowColumn} FROM ${old}`
@@ -80,9 +85,12 @@ export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<Mai
   const isMisread = stored.facts.isMisread === true || (read.signs.isDatabase && !read.facts.isDatabase)
   const facts = withEdits({ ...outcome.facts, isMisread }, source.state)
   if (read.isDoubtful) warnings.push(`current.${topic.name} ${DOUBTFUL}.`)
-  const parts = await flawedPartsOf(maintained, rows, stored, facts, flaws)
+  const found = await flawedPartsOf(maintained, rows, stored, facts, outcome.flaws.filter(isFlaw))
+  const parts = found.map(part => ({ ...part, flaws: part.flaws.filter(isFlaw) }))
   for (const text of tableFlawsOf(facts, parts))
     warnings.push(`current.${topic.name} differs from ${facts.isDatabase ? 'the database' : 'its source'}: ${text}.`)
+  if (!hasTable && isCompacted(topic))
+    for (const text of compactionFlawsOf(facts)) warnings.push(`current.${topic.name} may differ from the database: ${text}.`)
   warnings.push(...droppedWarningsOf(topic.name, maintained.columnNames, facts))
   // Hides former columns (which the topic has lost by a change of its format) if they are all null, as the table will after the upsert.
   // Such a column would hide the field of the same name in `value`.
@@ -104,25 +112,37 @@ interface Start {
   readonly upserted: StepParts['upserted']
 }
 
-/** Returns what the next upsert will do, if that fits into one step. Adds a warning for what does not fit. */
-function startOf(
-  { topic, current, values, limits, warnings }: MaintainedTopic,
-  source: Source,
-  progress: TypingProgress | null,
-): Start | null {
+/** Returns what the next upsert will do, if that fits into one step. Otherwise warns of the rest, or refuses if no rows are stored. */
+function startOf({ topic, current, values, limits, warnings }: MaintainedTopic, source: Source, progress: TypingProgress | null): Start {
   const { state, fields } = source
   const whole = (): BacklogStep => new Backlog(state, topic.partitions, () => 0).take(limits)
   const warn = (why: string): void => void warnings.push(`Rows of current.${topic.name} may lack values until ${why}.`)
   const isTyping = progress !== null && progress.files > 0
-  const anew = current === null ? whole() : null
-  if (current === null && configsOf(topic)['cleanup.policy']?.includes('compact') !== true && !hasFirstRecords(state, topic))
-    warnings.push(`current.${topic.name} may lack keys: its topic does not begin at offset 0, and its table is not made yet.`)
-  if (anew?.isLast === false) return null
+  const partitions = Array.from({ length: topic.partitions }, (_, partition) => partition)
   if (isTyping) warn(`its topic is typed again: bayou table ${topic.name} shows how far that is`)
-  if (current === null) return { stored: emptyFor(source), isAnew: true, step: anew!, upserted: [] }
+  if (current === null) {
+    const [step, isDue] = [whole(), currentTableOf(topic) !== null]
+    const refusal = (why: string, hint: string): SqlError =>
+      new SqlError('unsupported', `current.${topic.name} cannot be served: ${why}`, hint)
+    const setConfig = `Run bayou topics alter ${topic.name} --config bayou.current.table=true`
+    if (!step.isLast && isDue)
+      throw refusal('its current-state table is still being built', `bayou table ${topic.name} shows when it has its first commit.`)
+    if (!step.isLast)
+      throw refusal(
+        `without bayou.current.table=true, its topic may have at most ${limits.rows} records and ${limits.bytes} bytes`,
+        setConfig,
+      )
+    if (!isDue && partitions.some(partition => notedStartOf(state, topic, partition) > 0))
+      throw refusal(
+        'retention or DeleteRecords has removed records, and only bayou.current.table=true keeps the keys of such records',
+        `${setConfig}, which builds the table from the records that remain.`,
+      )
+    if (isDue && !isCompacted(topic) && !hasFirstRecords(state, topic))
+      warnings.push(`current.${topic.name} may lack keys: its topic does not begin at offset 0, and its table is not made yet.`)
+    return { stored: emptyFor(source), isAnew: true, step, upserted: [] }
+  }
 
   const stored = storedIn(current, topic.name)
-  const partitions = Array.from({ length: topic.partitions }, (_, partition) => partition)
   const upsertedOf = (partition: number): number => current.txns.get(appIds.partition(partition)) ?? 0
   if (mayHaveLost(state, topic, upsertedOf))
     warnings.push(`current.${topic.name} may lack changes: retention or compaction has passed records that are not merged into its table.`)
@@ -140,6 +160,10 @@ function startOf(
   const step = backlog.take(limits)
   if (!step.isLast) warnings.push(`current.${topic.name} lacks about ${waiting} records that are not merged into its table yet.`)
   return { stored, isAnew: false, step: step.isLast ? step : noRecords, upserted: [] }
+}
+
+function isCompacted(topic: TopicRecord): boolean {
+  return configsOf(topic)['cleanup.policy']?.includes('compact') === true
 }
 
 /** Throws SqlError if another program has changed the files of the current-state table. */

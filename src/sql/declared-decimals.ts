@@ -1,27 +1,33 @@
 /** Converts Debezium's decimals, which the format `json` has stored as Base64, to numbers. */
 import type { DeclaredSchema } from '../../storage/current/debezium/declared-scales.ts'
-import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
-import { identifier, literal } from './sql-text.ts'
+import type { DeltaField, DeltaType } from '../../storage/parquet/foreign/json-text.ts'
+import { literal } from './sql-text.ts'
+
+/** A column of the current state, and its SQL expression over a row of the topic's table. */
+interface Converted {
+  readonly type: DeltaType
+  readonly value: string
+}
 
 /**
- * Returns `rows` with some text fields of `payload.after` converted to DECIMAL: those that every schema with such a field declares as a
- * decimal.
+ * Returns the conversion to DECIMAL for a text field of `payload.after` that every schema with such a field declares as a decimal, and
+ * otherwise null. `fields` are those of the topic's table.
  */
-export function withDecimals(rows: string, fields: readonly DeltaField[], schemas: readonly DeclaredSchema[]): string {
+export function asDecimal(name: string, fields: readonly DeltaField[], schemas: readonly DeclaredSchema[]): Converted | null {
+  const typeIn = (...path: string[]): DeltaType | undefined => path.reduce(structIn, fields).find(field => field.name === name)?.type
+  const declaring = schemas.flatMap(({ text, scales }) => scales.filter(([field]) => field === name).map(([, scale]) => ({ text, scale })))
+  const isOtherwise = schemas.filter(({ text }) => text.includes(`"field":${JSON.stringify(name)}`)).length > declaring.length
+  const type = typeIn('payload', 'after')
+  const isText = type?.kind === 'primitive' && type.name === 'string'
+  // An envelope without a schema does not say the scale.
+  if (declaring.length === 0 || isOtherwise || !isText || typeIn('after') !== undefined) return null
+  const decimal = `decimal(38,${Math.max(0, ...declaring.map(({ scale }) => scale))})`
+  const base64 = `payload['after'][${literal(name)}]`
+  const cases = declaring.map(({ text, scale }) => `WHEN ${literal(text)} THEN (${unscaled(base64)} * ${unitOf(scale)})::${decimal}`)
   const schema = structIn(fields, 'schema').length > 0 ? `"schema"['fields']` : '"schema"'
-  const updates = ['payload', 'after'].reduce(structIn, fields).flatMap(({ name, type }) => {
-    const declaring = schemas.filter(({ scales }) => scales.has(name))
-    const isOtherwise = schemas.some(({ scales, text }) => !scales.has(name) && text.includes(`"field":${JSON.stringify(name)}`))
-    if (declaring.length === 0 || isOtherwise || type.kind !== 'primitive' || type.name !== 'string') return []
-    const decimal = `DECIMAL(38, ${Math.max(0, ...declaring.map(({ scales }) => scales.get(name)!))})`
-    const cases = declaring.map(({ text, scales }) => {
-      const value = `${unscaled(`payload['after'][${literal(name)}]`)} * ${unitOf(scales.get(name)!)}`
-      return `WHEN ${literal(text)} THEN (${value})::${decimal}`
-    })
-    return `${identifier(name)} := CASE ${schema} ${cases.join(' ')} END`
-  })
-  if (updates.length === 0) return rows
-  return `(SELECT * REPLACE (struct_update(payload, "after" := struct_update(payload['after'], ${updates.join(', ')})) AS payload) FROM ${rows})`
+  const unknown = `error(${literal(`a value of ${name} has no known scale; set bayou.value.format=auto`)})`
+  const value = `CASE WHEN ${base64} IS NOT NULL THEN CASE ${schema} ${cases.join(' ')} ELSE ${unknown} END END`
+  return { type: { kind: 'primitive', name: decimal }, value }
 }
 
 export function structIn(fields: readonly DeltaField[], name: string): readonly DeltaField[] {

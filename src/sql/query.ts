@@ -2,7 +2,6 @@
 import type { StepLimits } from '../../storage/current/backlog.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
-import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
 import { eachInSteps, runInSlices, sortInSteps } from '../../storage/tasks/time-slices.ts'
@@ -34,7 +33,6 @@ export interface Query {
 
 /** The topics, as one user may read them. */
 export interface Topics extends FieldServices {
-  readonly currentRows: CurrentRows
   readonly stepLimits: StepLimits
   /** Null unless the topic keeps a current-state table. The function returns its newest version, or null if there is none yet. */
   openCurrent(topic: TopicRecord, isStaleOk: boolean): (() => Promise<TableState | null>) | null
@@ -118,9 +116,8 @@ async function answer(
     const formats = topics.formatsOf(topic)
     const common = { job, topic, table, columnNames: inspection.columnNames, warnings }
     const ofMaintained = { ...common, id: `bayou current ${index}`, limits: topics.stepLimits, values: formats.values }
-    const maintained =
-      current === undefined ? null : ((await view.maintained?.({ ...ofMaintained, layouts: topics.layouts, current })) ?? null)
-    const rows = maintained?.records ?? (await view.narrow?.({ ...common, rows: all, currentRows: topics.currentRows })) ?? all
+    const maintained = (await view.maintained?.({ ...ofMaintained, layouts: topics.layouts, current: current ?? null })) ?? null
+    const rows = maintained?.records ?? view.narrow?.(all, table) ?? all
     const isCut = sinceMs !== null && view.takesSince(topic)
     if (sinceMs !== null && !isCut) warnings.push(`"since" does not apply to ${name.path.join('.')}: all its rows count.`)
     const source = { topic, fields: table.fields, metadata: table.state?.metadata ?? null }

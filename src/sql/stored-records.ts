@@ -28,7 +28,7 @@ const [partition, offset, timestamp] = momentColumns.map(({ name }) => name)
  * The records of a topic as an erasure sees them. A row that another program has appended has no offset yet, whatever its `offset` column
  * says.
  */
-export const placedRecords: View = { ...records, narrow: ({ rows, table }) => Promise.resolve(withoutClaims(rows, table)) }
+export const placedRecords: View = { ...records, narrow: withoutClaims }
 
 /**
  * The rows of the current-state table as records. If there is no such table, the view has the records of the topic instead. If the topic

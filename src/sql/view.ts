@@ -1,6 +1,5 @@
 /** The interface of a view: one way to see a topic in SQL, such as its records or its current state. */
 import type { StepLimits } from '../../storage/current/backlog.ts'
-import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import type { Layouts } from '../../storage/current/source-schema.ts'
 import type { Metadata } from '../../storage/delta/actions.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
@@ -20,24 +19,17 @@ export interface ViewSource {
   readonly metadata: Metadata | null
 }
 
-export interface MountedTopic {
+export interface MaintainedTopic {
   readonly job: Job
   readonly topic: TopicRecord
   readonly table: Table
-  /** The quoted name of the view of the table's rows, from `Job.mount`. */
-  readonly rows: string
-  readonly currentRows: CurrentRows
   /** All names in the statement that may be columns or fields. */
   readonly columnNames: readonly string[]
   /** The warnings of the answer, to which a view may add. */
   readonly warnings: string[]
-}
-
-/** A topic with `bayou.current.table=true`. */
-export interface MaintainedTopic extends Pick<MountedTopic, 'job' | 'topic' | 'table' | 'columnNames' | 'warnings'> {
   /** A name that is unique within the job. */
   readonly id: string
-  /** The state of the topic's current-state table, no newer than `table`. Null if that table does not exist yet. */
+  /** The state of the topic's current-state table, no newer than `table`. Null if there is no such table. */
   readonly current: TableState | null
   readonly limits: StepLimits
   readonly layouts: Layouts
@@ -58,12 +50,12 @@ export interface View {
   takesSince(topic: TopicRecord): boolean
   /** Throws SqlError if the topic cannot be seen this way. Returns a warning or null. */
   check?(topic: TopicRecord, config: Config): string | null
-  /** Replaces `narrow` and `select` for a topic that keeps a current-state table, unless it returns null. */
+  /** Replaces `narrow` and `select` with rows of the current state, unless it returns null. */
   maintained?(maintained: MaintainedTopic): Promise<MaintainedRows | null>
   /** If set, `maintained` also gets a current-state table that is no longer kept up to date. */
   readonly readsStaleTable?: true
-  /** Returns a relation with fewer rows, for `select`. */
-  narrow?(mounted: MountedTopic): Promise<string>
+  /** Returns the relation for `select`. `rows` is the quoted name of the view of the table's rows, from `Job.mount`. */
+  narrow?(rows: string, table: Table): string
   /** Whether its columns are those of a topic's own table, with the message in `value` or in typed columns. */
   hasRecords(source: ViewSource): boolean
   columns(source: ViewSource): readonly DeltaField[]

@@ -1,25 +1,15 @@
-/**
- * Describes flaws: reasons why the current rows of a topic may differ from the rows of its source database. SQL warns of a `Flaw`, and the
- * Iceberg catalog refuses to serve such a table as row positions in the topic's files.
- */
+/** Describes flaws: reasons why the current rows of a topic may differ from the rows of its source database. */
 import type { Metadata } from '../delta/actions.ts'
 import { currentFlawsProperty, namesOf, withFlawsIn } from '../delta/flaws.ts'
 import type { TableFile } from '../delta/table-file.ts'
 import type { TableState } from '../delta/table-state.ts'
-import type { DatabaseFacts } from './database-rows.ts'
 import { TIMESTAMP } from './debezium/moments.ts'
-import { isRouted } from './debezium/source-tables.ts'
+import { SourceTables, isRouted } from './debezium/source-tables.ts'
 import { SEND_AGAIN, hasRowsAsText, sharesKeySchemas, sourceFlawsOf } from './source-flaws.ts'
 import { droppedAmong, keyChangeMs } from './source-schema.ts'
-import type { FollowedSchema, Rename, SourceSchema } from './source-schema.ts'
+import type { Rename, SourceSchema } from './source-schema.ts'
 import { factsOf, fileFactsOf } from './table-format.ts'
 import type { Facts, FileFacts } from './table-format.ts'
-
-export interface Flaw {
-  readonly kind: 'placeholders' | 'keys' | 'columns' | 'scales' | 'old keys' | 'patches'
-  /** The message for the user, including the remedy. */
-  readonly text: string
-}
 
 const LACKS_KEYS =
   'change events without a key are skipped; add a primary key to the source table or set message.key.columns in the connector, and take a new snapshot'
@@ -69,7 +59,7 @@ export function tableFlawsOf(facts: Facts, parts: readonly RowFacts[]): string[]
       `some rows have Debezium's placeholder in ${namesOf(bytes)}, which has no column; bayou.value.format=auto gives it one`,
     scales.length > 0 && `decimals in ${namesOf(scales)} lack their scale; bayou.value.format=auto reads each message with its own`,
     ofRows.includes('patch') && LACKS_DOCUMENTS,
-    kept.length > 0 && largeListsText(kept, 'the table has kept'),
+    kept.length > 0 && largeListsText(kept),
     nulled.length > 0 && nulledText(nulled),
     ofRows.includes('repeat') && RETURNED_ROWS,
     facts.shape === 'documents' && hasRowsAsText(facts) && ROWS_AS_TEXT,
@@ -104,10 +94,6 @@ export const flawsProperty = currentFlawsProperty
 
 export const CHANGED_FILES =
   'another program has changed the files of the current-state table, so it gets no more changes; RESTORE it, or delete its folder to build it from the topic'
-
-export const MOVED_KEYS =
-  'a key has records in several partitions, as after partitions were added, and each partition has its own row; ' +
-  'bayou.current.table=true keeps only the newest'
 
 /** Returns the flaws of a current-state table, using only its Delta log. */
 export function storedFlawsOf({ metadata, files }: Pick<TableState, 'metadata' | 'files'>): string[] {
@@ -159,9 +145,9 @@ function renamesText(renames: readonly Rename[]): string {
   )
 }
 
-function largeListsText(columns: readonly string[], outcome: string): string {
+function largeListsText(columns: readonly string[]): string {
   return (
-    `an UPDATE came with NULL in ${namesOf(columns)}, which is also what Debezium sends for a large list that did not change, and ${outcome} ` +
+    `an UPDATE came with NULL in ${namesOf(columns)}, which is also what Debezium sends for a large list that did not change, and the table has kept ` +
     'the earlier value; set REPLICA IDENTITY FULL on the source table, and resend these rows with an incremental snapshot (docs/CDC.md)'
   )
 }
@@ -187,51 +173,13 @@ function oldKeysText(changeMs: number): string {
   )
 }
 
-/** Returns the lesser flaws, despite which the catalog still serves the current rows as positions in the topic's files. */
-export function doubtsOf({ source, oldest, oldestMs, emptied, nulled, schema }: DatabaseFacts & FollowedSchema): string[] {
-  const renames =
-    schema.renames?.filter(({ table, timestampMs }) => (table === undefined ? oldestMs : (oldest.get(table) ?? Infinity)) < timestampMs) ??
-    []
-  return [
-    ...sourceFlawsOf({ ...source, ...schema }, oldest),
-    ...(renames.length > 0 ? [renamesText(renames)] : []),
-    ...(emptied.length > 0 ? [largeListsText(emptied, 'only bayou.current.table=true keeps')] : []),
-    ...(nulled.length > 0 ? [nulledText(nulled)] : []),
-  ]
-}
-
-/** Like `doubtsOf`, for the additional flaws of a compacted topic. Compaction tells keys apart by their bytes. */
-export function compactionFlawsOf({ source, hasSeveralKeySchemas }: DatabaseFacts): string[] {
+/** Returns the flaws of rows that are computed from a compacted topic alone. Compaction tells keys apart by their bytes. */
+export function compactionFlawsOf(facts: Facts): string[] {
+  const tables = new SourceTables(facts)
+  const byTable = Map.groupBy(tables.all, ({ id }) => tables.idOf(id))
+  const hasSeveralKeySchemas = byTable.values().some(same => new Set(same.flatMap(({ keySchemas }) => keySchemas)).size > 1)
   return [
     hasSeveralKeySchemas && 'the schema of the keys has changed, so a deleted row returns when compaction drops its tombstone',
-    sharesKeySchemas(source) && 'the topic has several tables, and if their keys can be equal, compaction leaves only one of these rows',
+    sharesKeySchemas(facts) && 'the topic has several tables, and if their keys can be equal, compaction leaves only one of these rows',
   ].flatMap(text => (text === false ? [] : `${text}; bayou.current.table=true prevents that`))
-}
-
-export function flawsOf({ leftOut, source, lacksColumns, lacksRows, oldestMs, schema, schemas }: DatabaseFacts & FollowedSchema): Flaw[] {
-  const flaws: Flaw[] = []
-  const misread = [...new Set(schemas.flatMap(declared => declared.misread))]
-  if (leftOut.length > 0)
-    flaws.push({
-      kind: 'placeholders',
-      text:
-        `rows have Debezium's placeholder in ${namesOf(leftOut)}, for a large value that an UPDATE left alone; ` +
-        'bayou.current.table=true keeps such values, and with REPLICA IDENTITY FULL the database sends them',
-    })
-  if (lacksRows) flaws.push({ kind: 'patches', text: LACKS_DOCUMENTS })
-  if (source.lacksKeys === true) flaws.push({ kind: 'keys', text: LACKS_KEYS })
-  if (oldestMs < keyChangeMs(schema)) flaws.push({ kind: 'old keys', text: oldKeysText(keyChangeMs(schema)) })
-  if (lacksColumns)
-    flaws.push({
-      kind: 'columns',
-      text: 'rows have their message in value and NULL in after; bayou.value.format=auto types older rows too',
-    })
-  if (misread.length > 0)
-    flaws.push({
-      kind: 'scales',
-      text:
-        `rows have another scale in ${namesOf(misread)} than bayou.value.json.hints states, so their values are wrong; ` +
-        'bayou.value.format=auto reads each message with its own scale',
-    })
-  return flaws
 }

@@ -1,7 +1,6 @@
 /**
  * Reads the records of one step of an upsert (a part of the backlog that fits into memory) from the files of a topic's table, as changes of
- * keys for its current-state table. As in `current/latest-rows.ts`, keys and tombstones are those of compaction, unless the records are the
- * changes of a database.
+ * keys for its current-state table. Keys and tombstones are those of compaction, unless the records are the changes of a database.
  */
 import { readFooter } from '../parquet/byte-source.ts'
 import type { RangeReader } from '../parquet/byte-source.ts'
@@ -61,13 +60,13 @@ export class ChangeReader {
   readonly changes = new Map<string, Change[]>()
   /** What the records reveal about their keys, regardless of the stored facts. */
   readonly signs = { isDatabase: false, keysHaveIds: false }
+  readonly scales = new DeclaredScales()
   readonly #options: ChangeOptions
   readonly #ranges: ReadonlyMap<number, readonly [number, number, number]>
   readonly #upserted: ReadonlyMap<number, number>
   readonly #columns: ReadonlySet<string>
   /** The list columns for which Debezium has sent its placeholder for an unchanged value. A null in them is a real null. */
   readonly #withPlaceholders: Set<string>
-  readonly #scales = new DeclaredScales()
   readonly #source = new SourceNotes()
   /** For each tombstone, its moment (when and where the change was made) and the schema of its key. */
   readonly #tombstones: [moment: number[], keySchema: number][] = []
@@ -189,7 +188,7 @@ export class ChangeReader {
     if (!facts.isDatabase) return leftFlaws(events.leftOutColumnsAt(row))
     if (facts.shape === 'documents' && event?.lacksRow === true) return ['patch', ...columns.map(name => `left:${name}` as const)]
     if (event !== undefined && events.lacksRowAt(row, event)) return ['patch']
-    const [leftOut, schema] = [events.leftOutAt(row), this.#scales.at(view, row)]
+    const [leftOut, schema] = [events.leftOutAt(row), this.scales.at(view, row)]
     if (leftOut.length === 0 && schema === undefined) return noFlaws
     const hasColumn = (name: string): boolean => facts.shape !== 'records' && this.#columns.has(name)
     const left = Array.from(new Set(leftOut), (name): RowFlaw => `${hasColumn(name) ? 'left' : 'bytes'}:${name}`)

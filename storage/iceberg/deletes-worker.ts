@@ -1,4 +1,4 @@
-/** Thread entry: turns a deletion vector, or the rows that are not current, into a position delete file. */
+/** Thread entry: turns a deletion vector into a position delete file. */
 import {
   Dictionary,
   Field,
@@ -23,15 +23,13 @@ import type { DeleteFile, DeletesJob } from './position-deletes.ts'
 
 const ROW_GROUP_ROWS = 1_000_000
 
-function encode(job: DeletesJob): DeleteFile {
-  const { url, rows } = job
-  const first = 'first' in job ? job.first : 0
-  const deleted = 'vector' in job ? new DeletedRows(job.vector, rows) : { has: (row: number) => !((job.bits[row >> 3]! >> (row & 7)) & 1) }
+function encode({ url, rows, vector }: DeletesJob): DeleteFile {
+  const deleted = new DeletedRows(vector, rows)
   let length = 0
   for (let row = 0; row < rows; row++) if (deleted.has(row)) length++
   if (length > deletedRowsMax) throw new RangeError(`it deletes more than ${deletedRowsMax} rows`)
   const positions = new BigInt64Array(length)
-  for (let row = 0, at = 0; at < length; row++) if (deleted.has(row)) positions[at++] = BigInt(first + row)
+  for (let row = 0, at = 0; at < length; row++) if (deleted.has(row)) positions[at++] = BigInt(row)
   const paths = makeData({
     type: new Dictionary(new Utf8(), new Int8()),
     length,

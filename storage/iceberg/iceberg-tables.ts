@@ -3,10 +3,8 @@
  * (docs/internals/adr/0039-iceberg-metadata-on-request.md). A *publication* is one numbered version of a table's Iceberg metadata in the
  * store.
  */
-import { areAllCurrent } from '../current/current-rows.ts'
-import type { CurrentFiles, CurrentRows } from '../current/current-rows.ts'
 import { columnFlawsIn } from '../delta/column-flaws.ts'
-import { columnFlawsProperty, currentFlawsProperty, flawsPropertiesOf } from '../delta/flaws.ts'
+import { columnFlawsProperty, flawsPropertiesOf } from '../delta/flaws.ts'
 import { textsOf } from '../delta/stated-flaws.ts'
 import { durationProperty, guidOf } from '../delta/schema.ts'
 import { erasuresOf } from '../delta/app-ids.ts'
@@ -36,8 +34,6 @@ export interface IcebergTablesParts extends Omit<WriterDependencies, 'encodeDele
   readonly storeUrl: string
   /** How long removed data files are kept, unless the table says otherwise. */
   readonly retentionMs: number
-  /** If set, tables show only their current rows, and their metadata lie in a separate folder. */
-  readonly current?: Pick<CurrentRows, 'of' | 'flaws'>
   readonly published: () => void
   /** Called when a snapshot without a parent is published after earlier ones, which breaks the history. */
   readonly historyEnded?: (location: string, reason: string) => void
@@ -84,30 +80,28 @@ const PARTLY_DELETED_MAX = 10_000
 
 export class IcebergTables {
   readonly #parts: IcebergTablesParts
-  readonly #folder: string
   readonly #deletes: JobThread<DeletesJob, DeleteFile>
   /** By location, in the order of their last use. */
   readonly #tables = new Map<string, OpenTable>()
   readonly #contents = new WeakMap<TableState, Content>()
   /** By `TableState.lineage`, an object that all versions of a table share until the table is loaded again. */
-  readonly #groupers = new WeakMap<WeakKey, Readonly<Record<'all' | 'current', FileGrouper>>>()
+  readonly #groupers = new WeakMap<WeakKey, FileGrouper>()
   readonly #loads = new Slots(LOADS_AT_ONCE)
   readonly #cleanUps = new Serial()
 
   constructor(parts: IcebergTablesParts) {
     this.#parts = parts
-    this.#folder = parts.current === undefined ? icebergFolders.topics : icebergFolders.current
     this.#deletes = new JobThread(new URL('./deletes-worker.ts', import.meta.url), parts.env.clock)
   }
 
   /**
    * Returns metadata that are at least as new as the table was at the call, and writes them if there are none. A load whose signals have
-   * all aborted does not begin. Throws NotIcebergError, NoCurrentStateError, StoreError and DeltaError.
+   * all aborted does not begin. Throws NotIcebergError, StoreError and DeltaError.
    */
   async load(source: SourceTable, signal?: AbortSignal): Promise<LoadedMetadata> {
     const { store, env } = this.#parts
     const { location } = source
-    const folder = `${location}/${this.#folder}`
+    const folder = `${location}/${icebergFolders.topics}`
     const table = this.#tables.get(location) ?? { publications: new Publications(store, env, folder), loads: new Serial(), next: null }
     this.#tables.delete(location)
     this.#tables.set(location, table)
@@ -144,7 +138,7 @@ export class IcebergTables {
       const cleaned = this.#cleanUps.run(() => publications.cleanUp(this.#retentionMs(state)))
       cleaned.catch((error: unknown) => this.#parts.cleanUpFailed(source.location, error))
       const keptSinceMs = this.#parts.env.clock.now() - this.#retentionMs(state)
-      const url = icebergMetadataKey(`${this.#urlOf(source)}/${this.#folder}`, result.number)
+      const url = icebergMetadataKey(`${this.#urlOf(source)}/${icebergFolders.topics}`, result.number)
       return { url, metadata: served(result.publication, keptSinceMs) }
     }
     throw new StoreError('unavailable', 'other brokers keep publishing other metadata of the table')
@@ -153,7 +147,7 @@ export class IcebergTables {
   async #contentOf(source: SourceTable, state: TableState): Promise<Content> {
     const known = this.#contents.get(state)
     if (known !== undefined) return known
-    const groups = await this.#groupersOf(state).all.group(state.files, this.#timeSlice())
+    const groups = await this.#grouperOf(state).group(state.files, this.#timeSlice())
     const vectors = groups.flatMap(({ withVector }) => withVector)
     if (vectors.length > PARTLY_DELETED_MAX)
       throw new NotIcebergError(
@@ -176,30 +170,27 @@ export class IcebergTables {
     content: Content,
   ): Promise<Published> {
     const { env } = this.#parts
-    const current = (await this.#parts.current?.of(state)) ?? null
-    const found = this.#parts.current?.flaws.get(state.location)
     const ofColumns = textsOf(columnFlawsIn(state)).join('\n')
     const flaws = {
       ...flawsPropertiesOf(state.metadata),
       ...(ofColumns !== '' && { [columnFlawsProperty]: ofColumns }),
-      ...(found && { [currentFlawsProperty]: found.join('\n') }),
     }
-    const groups = current === null ? content.groups : await this.#groupsOf(state, current)
+    const { groups } = content
     const before = newest?.publication ?? null
     const [number, url, shape] = [(newest?.number ?? 0) + 1, this.#urlOf(source), shapeOf(state, before)]
     const nowMs = Math.floor(env.clock.now())
     const keptSinceMs = nowMs - this.#retentionMs(state)
-    const mayFollow = current === null && shape.continues && before?.location === url && before.bayou.manifests !== undefined
+    const mayFollow = shape.continues && before?.location === url && before.bayou.manifests !== undefined
     const history = mayFollow ? await historySince(before, { state, groups, shape, keptSinceMs }, this.#parts, this.#timeSlice()) : null
     // Without a parent, an incremental reader that is further back fails. With one, it would silently skip an overwrite.
-    const operation = current === null && groups.every(({ withVector }) => withVector.length === 0) ? 'append' : 'overwrite'
+    const operation = groups.every(({ withVector }) => withVector.length === 0) ? 'append' : 'overwrite'
     const beginning: History = {
       steps: [{ operation, version: state.version, timeMs: nowMs, followsGap: true, whole: state, groups }],
       sinceMs: before?.snapshots.at(-1)!['timestamp-ms'] ?? nowMs,
     }
     const writer = new SnapshotWriter(
       { ...this.#parts, encodeDeletes: job => this.#deletes.run(job) },
-      { number, url, folder: this.#folder, state, shape, history: history ?? beginning, before, hasParent: history !== null, current },
+      { number, url, state, shape, history: history ?? beginning, before, hasParent: history !== null },
       this.#timeSlice(),
     )
     const discard = (): Promise<void> => writer.discard().catch((error: unknown) => this.#parts.cleanUpFailed(source.location, error))
@@ -208,7 +199,7 @@ export class IcebergTables {
       throw error
     })
     const publication: Publication = {
-      ...nextMetadata(before, { uuid: this.#uuidOf(source), url, shape, added: snapshots, keptSinceMs, flaws }),
+      ...nextMetadata(before, { uuid: guidOf(source.topicId), url, shape, added: snapshots, keptSinceMs, flaws }),
       commitId: env.uuid(),
       bayou: {
         hash: content.hash,
@@ -224,34 +215,17 @@ export class IcebergTables {
     const result = await publications.append(number, publication, late.signal).finally(() => timer.cancel())
     if (result.publication !== publication) return await discard().then(() => result)
     this.#parts.published()
-    if (current === null && before !== null && history === null)
-      this.#parts.historyEnded?.(source.location, endOfHistory(before, publication, shape.continues))
+    if (before !== null && history === null) this.#parts.historyEnded?.(source.location, endOfHistory(before, publication, shape.continues))
     return result
   }
 
-  async #groupsOf(state: TableState, current: CurrentFiles): Promise<FileGroup[]> {
-    const timeSlice = this.#timeSlice()
-    let partlyDeleted = 0
-    for (const rows of current.values()) {
-      if (timeSlice.isOver) await timeSlice.next()
-      if (!areAllCurrent(rows) && ++partlyDeleted > PARTLY_DELETED_MAX)
-        throw new NotIcebergError(`more than ${PARTLY_DELETED_MAX} of its files have outdated rows; compaction or merging leaves fewer`)
-    }
-    return await this.#groupersOf(state).current.group([...current.keys()], timeSlice)
-  }
-
-  #groupersOf({ lineage }: TableState): Readonly<Record<'all' | 'current', FileGrouper>> {
-    if (!this.#groupers.has(lineage)) this.#groupers.set(lineage, { all: new FileGrouper(), current: new FileGrouper() })
+  #grouperOf({ lineage }: TableState): FileGrouper {
+    if (!this.#groupers.has(lineage)) this.#groupers.set(lineage, new FileGrouper())
     return this.#groupers.get(lineage)!
   }
 
   #timeSlice(): TimeSlice {
     return new TimeSlice(this.#parts.env.clock, SLICE_MS)
-  }
-
-  /** Engines treat two tables with the same UUID as one, so the view of current rows gets its own. */
-  #uuidOf({ topicId }: SourceTable): string {
-    return guidOf(this.#parts.current === undefined ? topicId : hashOf(topicId, 'current'))
   }
 
   #urlOf({ location }: SourceTable): string {

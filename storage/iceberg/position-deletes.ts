@@ -1,16 +1,13 @@
 /**
- * The input and the result of the worker thread (`deletes-worker.ts`) that turns a deletion vector, or a bitmap of the rows that stay, into
- * an Iceberg position delete file. Source: Iceberg table spec, "Position Delete Files".
+ * The input and the result of the worker thread (`deletes-worker.ts`) that turns a deletion vector into an Iceberg position delete
+ * file. Source: Iceberg table spec, "Position Delete Files".
  */
-export type DeletesJob = {
+export interface DeletesJob {
   /** The URL of the data file, exactly as in its manifest. */
   readonly url: string
   readonly rows: number
-} & (
-  | { readonly vector: Uint8Array }
-  /** A bit for each of the rows from `first` on, which is set if the row stays. */
-  | { readonly first: number; readonly bits: Uint8Array }
-)
+  readonly vector: Uint8Array
+}
 
 export interface DeleteFile {
   readonly parquet: Uint8Array

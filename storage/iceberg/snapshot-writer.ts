@@ -5,11 +5,8 @@
  * Each *step* of the plan's history becomes one snapshot. A step has either the files added since the previous snapshot, or all files of
  * the table, divided into groups with one data manifest each.
  */
-import { createHash } from 'node:crypto'
 import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
-import { areAllCurrent } from '../current/current-rows.ts'
-import type { CurrentFiles, FileRows } from '../current/current-rows.ts'
 import { readDeletionVector } from '../delta/deletion-vector.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import type { TableFile } from '../delta/snapshot.ts'
@@ -19,7 +16,7 @@ import { JobFailedError } from '../threads/job-thread.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
-import { digits20 } from '../paths.ts'
+import { digits20, icebergFolders } from '../paths.ts'
 import type { TimeSlice } from '../tasks/time-slices.ts'
 import { metricsOf } from './column-metrics.ts'
 import { NotIcebergError } from './errors.ts'
@@ -44,15 +41,11 @@ export interface SnapshotPlan {
   readonly number: number
   /** The URL of the table's folder. */
   readonly url: string
-  /** The folder of the table that holds the Iceberg metadata: `_iceberg` or `_iceberg_current`. */
-  readonly folder: string
   readonly state: TableState
   readonly history: History
   readonly before: Publication | null
   /** Whether the first step follows the current snapshot of `before`. */
   readonly hasParent: boolean
-  /** For a snapshot that shows only the current state: the current rows of each file. Null if the snapshot has all rows of the table. */
-  readonly current: CurrentFiles | null
   readonly shape: TableShape
 }
 
@@ -70,11 +63,6 @@ type Manifest = Omit<ListedManifest, 'snapshotId' | 'sequenceNumber'>
 const FILES_AT_ONCE = 8
 const GROUPS_AT_ONCE = 4
 const STEPS_AT_ONCE = 8
-/**
- * If the plan has `current`, one delete file covers this many rows of a data file. It must be divisible by 8, and less than the most rows
- * that a delete file may have (`deletedRowsMax`).
- */
-const RANGE_ROWS = 4_000_000
 /** Caches the row counts of files that have no statistics in the Delta log. */
 const countedRows = new WeakMap<TableFile, number>()
 
@@ -199,8 +187,7 @@ export class SnapshotWriter {
 
   async #manifestsOf({ files, hash, withVector }: FileGroup, table: Files): Promise<Manifest[]> {
     const data = await this.#dataManifest(files, hash, table)
-    const candidates = this.#plan.current === null ? withVector : files
-    const deletes = await this.#entries(candidates, file => this.#deleteEntries(file))
+    const deletes = await this.#entries(withVector, file => this.#deleteEntries(file))
     if (deletes.length === 0) return [data]
     const urls = deletes.map(({ url }) => url)
     const manifest = await this.#manifest('deletes', hashOf(urls), deletes.length, async () => deletes)
@@ -241,42 +228,21 @@ export class SnapshotWriter {
   }
 
   async #deleteEntries(file: TableFile): Promise<ManifestEntry[]> {
-    const { current, state } = this.#plan
+    const { state } = this.#plan
     const { deletionVector } = file
-    if (current !== null) return await this.#outdatedEntries(file, current.get(file)!)
     if (deletionVector === null || deletionVector.cardinality === 0) return []
-    const entry = await this.#deleteEntry(file, deletionVector, async url => {
-      const vector = (await readDeletionVector(this.#deps.store, state.location, deletionVector)) ?? gone(file)
-      return { url, vector: Uint8Array.from(vector), rows: file.records ?? (await this.#countRows(file)) }
-    })
-    return [entry]
-  }
-
-  /** Returns the delete entries for the rows that are not current, including those that a deletion vector hides. */
-  async #outdatedEntries(file: TableFile, all: FileRows): Promise<ManifestEntry[]> {
-    const entries: ManifestEntry[] = []
-    for (let first = 0; first < all.rows; first += RANGE_ROWS) {
-      const rows = Math.min(RANGE_ROWS, all.rows - first)
-      const bits = all.bits.subarray(first / 8, (first + RANGE_ROWS) / 8)
-      if (areAllCurrent({ rows, bits })) continue
-      const content = [first, createHash('sha256').update(bits).digest('base64url')]
-      entries.push(await this.#deleteEntry(file, content, async url => ({ url, rows, first, bits: bits.slice() })))
-    }
-    return entries
-  }
-
-  /** `content` tells the delete files of a data file apart. */
-  async #deleteEntry(file: TableFile, content: unknown, jobOf: (url: string) => Promise<DeletesJob>): Promise<ManifestEntry> {
     const url = `${this.#plan.url}/${file.key}`
-    const part = await this.#part(hashOf(url, content), 'deletes.parquet', async () => {
-      const { parquet, rows } = await this.#deps.encodeDeletes(await jobOf(url)).catch((error: unknown) => {
+    const part = await this.#part(hashOf(url, deletionVector), 'deletes.parquet', async () => {
+      const vector = (await readDeletionVector(this.#deps.store, state.location, deletionVector)) ?? gone(file)
+      const job = { url, vector: Uint8Array.from(vector), rows: file.records ?? (await this.#countRows(file)) }
+      const { parquet, rows } = await this.#deps.encodeDeletes(job).catch((error: unknown) => {
         throw error instanceof JobFailedError ? new NotIcebergError(`the deletion vector of ${file.path}: ${error.message}`) : error
       })
       return { body: parquet, rows }
     })
     // Equal bounds tell readers to which data file the positions belong.
     const columns = [{ id: filePathFieldId, nulls: undefined, bounds: { lower: Buffer.from(url), upper: Buffer.from(url) } }]
-    return { url: this.#urlOf(part), bytes: part.bytes, rows: part.rows, partition: partitionValueOf(file), columns }
+    return [{ url: this.#urlOf(part), bytes: part.bytes, rows: part.rows, partition: partitionValueOf(file), columns }]
   }
 
   async #countRows(file: TableFile): Promise<number> {
@@ -297,12 +263,12 @@ export class SnapshotWriter {
    * reused.
    */
   async #part(hash: string, kind: string, encode: () => Promise<{ readonly body: Uint8Array; readonly rows: number }>): Promise<Part> {
-    const { number, state, folder } = this.#plan
+    const { number, state } = this.#plan
     const known = this.#parts.get(hash)
     if (known !== undefined) return known
     const { body, rows } = await encode()
     const name = `${digits20(number)}-${this.#deps.env.uuid()}-${kind}`
-    const key = `${state.location}/${folder}/${name}`
+    const key = `${state.location}/${icebergFolders.topics}/${name}`
     if (this.#isDiscarded) throw new StoreError('unavailable', 'the snapshot was given up')
     this.#puts.set(key, this.#deps.store.put(key, [body]))
     await this.#puts.get(key)
@@ -311,7 +277,7 @@ export class SnapshotWriter {
   }
 
   #urlOf({ name }: Part): string {
-    return `${this.#plan.url}/${this.#plan.folder}/${name}`
+    return `${this.#plan.url}/${icebergFolders.topics}/${name}`
   }
 }
 

@@ -10,7 +10,6 @@ import type { AbsentKeysOptions } from './foreign/deleted-keys.ts'
 import type { MatchRowsOptions } from './foreign/match-rows.ts'
 import type { CountOptions, NumberRowsOptions } from './foreign/number-rows.ts'
 import type { NewestTimeOptions, RowsAsRecordsOptions } from './foreign/rows-as-records.ts'
-import type { LatestRowsOptions } from '../current/latest-rows.ts'
 import type { MapLeavesOptions } from './map-leaves.ts'
 import type { CollectKeysOptions, KeyMergeOptions, SupersededOptions } from './merge-by-key.ts'
 import type { BulkMergeOptions, FilePart } from './merge-bulk.ts'
@@ -225,13 +224,6 @@ const jobs = {
       withColumns(columns => mergeByKey(files, { ...request, pause }, columns)),
     transfers: largePieces,
   }),
-  /** Finds the last row of each key among all files of a table. Table readers trigger this job, so it must not delay a flush. */
-  latestRows: job({
-    pool: 'foreign',
-    priority: 'long',
-    code: () => import('../current/latest-rows.ts'),
-    run: ({ latestRows }, request: Files & LatestRowsOptions, { files, pause }) => latestRows(files, request, pause),
-  }),
   /** Finds the rows of a file that have certain keys or positions. */
   findRows: job({
     pool: 'foreign',
@@ -268,13 +260,6 @@ const jobs = {
     priority: 'urgent',
     code: async () => readFooter,
     run: async (footerOf, _: OneFile, { files }) => (await footerOf(files[0]!)).rows,
-  }),
-  /** Whether pyarrow reads a column of a file as `binary_view` or `string_view`. */
-  hasViewColumns: job({
-    pool: 'foreign',
-    priority: 'urgent',
-    code: () => import('./view-columns.ts'),
-    run: ({ hasViewColumns }, _: OneFile, { files }) => hasViewColumns(files[0]!),
   }),
   /** Reads all pages of a file. Throws ParquetFormatError if one is damaged. */
   verify: job({

@@ -6,7 +6,7 @@ import { layoutPrinter } from './layout/layout-template.ts'
 import type { ValueFormat } from './value-format.ts'
 
 export const valueFormats = {
-  /** Only releases up to 0.10.0 wrote these templates. */
+  /** The templates of appended rows, and those that releases up to 0.10.0 wrote for the formats `json` and `schema`. */
   json: { printer: jsonPrinter },
   jsonform: { printer: formPrinter },
   avro: { printer: layoutPrinter },

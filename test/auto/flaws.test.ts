@@ -100,19 +100,19 @@ test('plain text is no flaw until other messages have columns', () =>
     assert.match(shownBy(scene), /^messages have NULL in all columns/)
   }))
 
-  for (const [first, misfit] of [
-    ['1', '18446744073709551615'],
-    ['0.5', '9007199254740993'],
-    ['0.5', '1e400'],
-  ]) {
-    test(`with json, the flaw names a column that cannot hold ${misfit}`, () =>
-      Scene.run({ values: { format: 'json', columnsMax: 200 } }, async scene => {
-        await scene.flush(`{"n":${first}}`)
-        await scene.flush(`{"n":${misfit}}`)
-        assert.equal((await scene.column('n'))![1], null)
-        assert.match(shownBy(scene), /^some numbers in "n" do not fit/)
-      }))
-  }
+for (const [first, misfit] of [
+  ['1', '18446744073709551615'],
+  ['0.5', '9007199254740993'],
+  ['0.5', '1e400'],
+]) {
+  test(`with json, the flaw names a column that cannot hold ${misfit}`, () =>
+    Scene.run({ values: { format: 'json', columnsMax: 200 } }, async scene => {
+      await scene.flush(`{"n":${first}}`)
+      await scene.flush(`{"n":${misfit}}`)
+      assert.equal((await scene.column('n'))![1], null)
+      assert.match(shownBy(scene), /^some numbers in "n" do not fit/)
+    }))
+}
 
 test('with json, the flaw names a BIGINT column that lacks fractions because its table cannot be rewritten, and auto mends it', () =>
   Scene.run(

@@ -50,7 +50,7 @@ test('credentials for tables', { skip }, async t => {
     for (const [namespace, topic, folder] of [
       ['current', 'orders-eu', 'current'],
       ['topics', 'orders-eu', 'topics'],
-      ['current', 'orders', 'topics'],
+      ['topics', 'orders', 'topics'],
       ['topics', longest, 'topics'],
     ] as const) {
       await eventually('the table exists', async () => (await load(namespace, topic, {})).status === 200)

@@ -43,8 +43,7 @@ test('each connector gives the rows of its database', async () => {
     })
   const expectEqual = async (suffix: string) => {
     const selects = databases.map(({ name, kind }, at) => {
-      const document = suffix === '' ? 'document' : '"after"'
-      const columns = kind === 'mongodb' ? `(${document} ->> '_id')::BIGINT, (${document} ->> 'n')::BIGINT` : 'id, n'
+      const columns = kind === 'mongodb' ? `(document ->> '_id')::BIGINT, (document ->> 'n')::BIGINT` : 'id, n'
       return `SELECT ${at}, ${columns} FROM current.${name}${suffix}`
     })
     const { rows, warnings } = await sql(`FROM (${selects.join(' UNION ALL ')}) ORDER BY ALL`)
@@ -148,6 +147,7 @@ test("Oracle's placeholder counts in hex too", async () => {
   const blobs = ['cafe', Buffer.from('__debezium_unavailable_value').toString('hex')].map(blob =>
     change('oracle', 't', 'u', { id: 1, blob }),
   )
-  assert.match(await play('blobs', blobs), /placeholder in "blob"/)
+  assert.equal(await play('blobs', blobs), '')
+  assert.deepEqual((await sql('SELECT blob FROM current.blobs_unkept')).rows, [['cafe']])
   await expectRows('blobs', 'blob', [['cafe']])
 })

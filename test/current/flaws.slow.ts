@@ -110,19 +110,13 @@ test('every reader is told of rows that were gone when their topic was typed, un
   assert.equal(await propertyOf('typed'), '')
 })
 
-test('every reader is told of a key in two partitions of a topic without the table', async () => {
-  await cluster.createTopic('grown', leader!, 2, { 'retention.ms': '-1' })
-  for (const partition of [0, 1]) await client.produce('grown', partition, [record('a', { n: partition })])
-  await expectTold('grown', /several partitions/, 1)
-})
-
 test('a table is not replaced by a build from a topic whose rows another program has deleted', async () => {
   await cluster.createTopic('pruned', leader!, 1, kept)
   await produceAndUpsert('pruned', [record('a', { n: 1 })])
   await rewriteAsOther('topics/pruned', 'DELETE')
   await produceAndUpsert('pruned', [record('b', { n: 2 })])
   assert.match(await propertyOf('pruned'), /deleted or changed rows/)
-  await expectTold('pruned', /deleted or changed rows/, 2)
+  await expectTold('pruned', /deleted or changed rows/, 1)
   await upserted('pruned')
   await rewriteAsOther('current/pruned', 'OPTIMIZE')
   await client.produce('pruned', 0, [record('c', { n: 3 })])

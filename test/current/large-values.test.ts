@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SourceTables } from '../../storage/current/debezium/source-tables.ts'
 import { envelopesOf, listsOf } from '../../storage/current/envelopes.ts'
-import { doubtsOf, tableFlawsOf } from '../../storage/current/flaws.ts'
+import { tableFlawsOf } from '../../storage/current/flaws.ts'
 import { fold } from '../../storage/current/fold.ts'
 import { ChangeReader } from '../../storage/current/read-changes.ts'
 import { rangeReaderOf } from '../../storage/parquet/byte-source.ts'
-import { SchemaTable, avroOf, framed, parquet } from '../schemas/columns/support.ts'
+import { SchemaTable, avroOf, framed } from '../schemas/columns/support.ts'
 
 interface Column {
   /** In Kafka Connect's JSON. */
@@ -28,16 +28,16 @@ const record = (name: string, fields: Record<string, unknown>) => ({
   fields: Object.entries(fields).map(([name, type]) => ({ name, type })),
 })
 
-/** Inserts a row, and updates it with null for `v`. Returns whether the table keeps the value with a flaw, and whether the scan warns. */
+/** Inserts a row, and updates it with null for `v`. Returns whether the table keeps the value, and whether it has a flaw. */
 async function afterNull(format: (typeof formats)[number], column: Column, headers: { key: string; value: Buffer }[] = []) {
   const table = new SchemaTable({ format: 'auto' })
   const [text, long] = [{ type: 'string' }, { type: 'int64' }]
   const schema = struct({ after: struct({ id: long, v: column.json }), source: struct({ connector: text, lsn: long }), op: text })
-  const [after, source] = [
+  const [value, source] = [
     record('Value', { id: 'long', v: ['null', column.avro] }),
     record('Source', { connector: 'string', lsn: 'long' }),
   ]
-  const avro = JSON.stringify(record('Envelope', { after, source, op: 'string' }))
+  const avro = JSON.stringify(record('Envelope', { after: value, source, op: 'string' }))
   const { id } = await table.register('t-value', avro)
   const change = (op: string, lsn: number, v: unknown) => {
     const payload = { after: { id: 1, v }, source: { connector: 'postgresql', lsn }, op }
@@ -51,11 +51,18 @@ async function afterNull(format: (typeof formats)[number], column: Column, heade
   const facts = { isDatabase: true, keysHaveIds: false, truncates: [], tables: [], shape: 'envelopes' } as const
   const reader = new ChangeReader({ ...known, facts, ranges: [], isLast: true, columns: ['id', 'v'], upserted: [], nowMs: 0 })
   for (const [at, file] of files.entries()) await reader.read(rangeReaderOf(file), at, 0)
-  const { rows } = fold([...reader.changes.values()], { tables: new SourceTables(reader.finish()), moved: [], waitsSinceMs: Infinity })
+  const after = reader.finish()
+  const { rows } = fold([...reader.changes.values()], { tables: new SourceTables(after), moved: [], waitsSinceMs: Infinity })
   const { carried, flaws } = rows[0]![0]!
-  const places = { starts: Uint32Array.of(0, 8, 16), partitions: Int32Array.of(0, 0) }
-  const scan = await parquet.latestRows({ ...known, ...places, files, keysHaveIds: false, keyBytesMax: 2 ** 20, passesMax: 1 })
-  return { isKept: carried.length > 0 && flaws.includes('kept:v'), isWarned: scan!.database!.emptied.includes('v') }
+  return {
+    isKept: carried.length > 0 && flaws.includes('kept:v'),
+    isWarned: /"v"/.test(
+      tableFlawsOf(
+        after,
+        rows.map(own => ({ flaws: own![0]!.flaws, oldestMs: 1 })),
+      ).join(),
+    ),
+  }
 }
 
 const [kept, emptied] = [true, false].map(is => ({ isKept: is, isWarned: is }))
@@ -112,8 +119,8 @@ test('the schema in JSON tells arrays of integer and text from those with the sa
 
 type Message = readonly [id: number, op: string, v: unknown, header?: string]
 
-/** Returns the warnings of the table and of the scan. No change waits for another. */
-async function warningsAfter(form: 'envelopes' | 'flattened', items: object, ...messages: Message[]): Promise<[string, string]> {
+/** Returns the warnings of the table. No change waits for another. */
+async function warningsAfter(form: 'envelopes' | 'flattened', items: object, ...messages: Message[]): Promise<string> {
   const table = new SchemaTable({ format: 'auto' })
   const [text, long] = [{ type: 'string' }, { type: 'int64' }]
   const row = { id: long, v: { type: 'array', items } }
@@ -139,9 +146,7 @@ async function warningsAfter(form: 'envelopes' | 'flattened', items: object, ...
   const facts = reader.finish()
   const { rows } = fold([...reader.changes.values()], { tables: new SourceTables(facts), moved: [], waitsSinceMs: Infinity })
   const parts = rows.map(own => ({ flaws: own![0]!.flaws, oldestMs: 1 }))
-  const places = { starts: Uint32Array.of(0, 8), partitions: Int32Array.of(0) }
-  const scan = await parquet.latestRows({ ...known, ...places, files, keysHaveIds: false, keyBytesMax: 2 ** 20, passesMax: 1 })
-  return [tableFlawsOf(facts, parts).join(), doubtsOf({ ...scan!.database!, schema: {}, isDoubtful: false }).join()]
+  return tableFlawsOf(facts, parts).join()
 }
 
 const LOST = /may have lost a large value in "v".*REPLICA IDENTITY FULL/
@@ -156,8 +161,7 @@ test('a null after a large array of inet, citext, ranges or oid is warned of, al
     [{ type: 'int64' }, many(n => 70_000 + n)],
   ] as const
   for (const [items, value] of arrays)
-    for (const warnings of await warningsAfter('envelopes', items, [1, 'c', value], [1, 'u', null], [1, 'u', null]))
-      assert.match(warnings, LOST)
+    assert.match(await warningsAfter('envelopes', items, [1, 'c', value], [1, 'u', null], [1, 'u', null]), LOST)
 })
 
 test('that null is a real one in a snapshot, after a small array, or in a column that has had a placeholder', async () => {
@@ -170,20 +174,20 @@ test('that null is a real one in a snapshot, after a small array, or in a column
     [...nulled, [2, 'c', addresses], [2, 'u', ['__debezium_unavailable_value']]],
     [nulled[0]!, [1, 'u', ['10.0.0.1']], [1, 'c', null]],
   ]
-  for (const history of histories) assert.deepEqual(await warningsAfter('envelopes', text, ...history), ['', ''])
+  for (const history of histories) assert.deepEqual(await warningsAfter('envelopes', text, ...history), '')
   const hashes = many(n => n * 2 ** 40)
-  assert.deepEqual(await warningsAfter('envelopes', { type: 'int64' }, [1, 'c', hashes], [1, 'u', null]), ['', ''])
+  assert.deepEqual(await warningsAfter('envelopes', { type: 'int64' }, [1, 'c', hashes], [1, 'u', null]), '')
 })
 
 test('a null after a large list in flattened changes is warned of', async () => {
   const [items, vector] = [{ type: 'double' }, many(n => n + 0.5)]
-  for (const warnings of await warningsAfter('flattened', items, [1, 'c', vector], [1, 'u', null])) assert.match(warnings, LOST)
-  assert.deepEqual(await warningsAfter('flattened', items, [1, 'c', vector], [1, 'u', null], [1, 'r', null]), ['', ''])
-  assert.deepEqual(await warningsAfter('flattened', items, [1, 'c', [0.5]], [1, 'u', null]), ['', ''])
+  assert.match(await warningsAfter('flattened', items, [1, 'c', vector], [1, 'u', null]), LOST)
+  assert.deepEqual(await warningsAfter('flattened', items, [1, 'c', vector], [1, 'u', null], [1, 'r', null]), '')
+  assert.deepEqual(await warningsAfter('flattened', items, [1, 'c', [0.5]], [1, 'u', null]), '')
 })
 
 test('a row whose earlier key is not found in time is warned of, with a placeholder and with a null', async () => {
-  const moved = async (v: unknown) => (await warningsAfter('envelopes', text, [1, 'c', addresses], [2, 'c', v, 'oldkey']))[0]
+  const moved = async (v: unknown) => await warningsAfter('envelopes', text, [1, 'c', addresses], [2, 'c', v, 'oldkey'])
   assert.match(await moved(['__debezium_unavailable_value']), /placeholder in "v"/)
   assert.match(await moved(null), LOST)
 })

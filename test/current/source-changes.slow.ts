@@ -208,7 +208,7 @@ test('another key in Avro is warned of also if the schema of the values was rena
   assert.match(await warningsOf('avro_renamed'), /the columns or types of the key changed/)
 })
 
-test('a key that has moved to another partition has one row in the table, and a warning without one', async () => {
+test('a key that has moved to another partition has one row, with and without a table', async () => {
   const set = (key: string, n: number) => record(key, { n }, startMs + n)
   for (const [name, configs] of Object.entries({ grown: kept, grown_unkept: unkept })) {
     await cluster.createTopic(name, leader!, 2, configs)
@@ -216,7 +216,7 @@ test('a key that has moved to another partition has one row in the table, and a 
     assert.equal(await warningsOf(name), '')
     await client.produce(name, 1, [set('a', 5), record('b', null, startMs + 6), record('c', null, startMs + 7)])
   }
-  assert.match(await warningsOf('grown_unkept'), /several partitions.*bayou\.current\.table=true/)
+  assert.deepEqual(await sql('SELECT n FROM current.grown_unkept'), { rows: [[5]], warnings: [] })
   await expectRows('grown', 'n', [[5]])
   await client.produce('grown', 0, [set('a', 3), set('c', 4)])
   await expectRows('grown', 'n', [[5]])

@@ -88,7 +88,10 @@ describe('erasure', { concurrency: true }, () => {
     for (const { topic, config } of cases) {
       await output(env, `topics create ${topic} -c ${config} -c retention.ms=-1`)
       await produce(topic, 'bob', secret, 'carol', secret)
-      await Promise.all([load('topics', topic), load('current', topic)])
+      await load('topics', topic)
+      // Releases up to 0.10.0 also published metadata in a second folder.
+      for (const { key } of await store.list(`topics/${topic}/_iceberg/`))
+        await store.put(key.replace('/_iceberg/', '/_iceberg_current/'), [(await store.get(key))!])
       await produce(topic, 'dave', 'erin', secret)
       expected.set(topic, await records(topic))
     }
@@ -136,9 +139,8 @@ describe('erasure', { concurrency: true }, () => {
       )
       await produce(topic, 'frank')
       assert.match(await output(env, ['sql', `SELECT count(*) FROM "${topic}"`]), /\b5\b/)
-      for (const namespace of ['topics', 'current'])
-        for (const { 'manifest-list': url } of (await load(namespace, topic)).snapshots)
-          assert.notEqual(await store.head(url.slice(url.indexOf('topics/'))), null)
+      for (const { 'manifest-list': url } of (await load('topics', topic)).snapshots)
+        assert.notEqual(await store.head(url.slice(url.indexOf('topics/'))), null)
     }
   })
 

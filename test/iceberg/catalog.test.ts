@@ -9,6 +9,7 @@ import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { batchOf, produceOk } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
+import { commitColumns } from '../current/support.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { rowsOf } from './support.ts'
 
@@ -147,7 +148,8 @@ test('names, namespaces and writes are answered as the specification says', asyn
 })
 
 test('ACLs decide what a password or its token may list and load, on every broker', async () => {
-  for (const name of ['described', 'read', 'hidden']) await cluster.createTopic(name, brokers[0]!, 1, { 'cleanup.policy': 'compact' })
+  for (const name of ['described', 'read', 'hidden']) await cluster.createTopic(name, brokers[0]!, 1, { 'bayou.current.table': 'true' })
+  await commitColumns(cluster.store, 'current/read', 0, ['id'])
   const current = '/iceberg/v1/namespaces/current/tables'
   const acl = { resourceType: 2, resourcePatternType: 3, principal: 'User:alice', host: '*', permissionType: 3 }
   const creations = [

@@ -12,7 +12,7 @@ import { fieldIdOf } from '../../storage/parquet/format/field-ids.ts'
 import { sharedLayout } from '../../storage/table-layout.ts'
 import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import { realClock, seededRandom } from '../support/env.ts'
-import { filesOf, positionsOf, readAvro, rowsOf } from './support.ts'
+import { filesOf, readAvro, rowsOf } from './support.ts'
 import { HOUR, Table } from './table.ts'
 
 test('a new file costs three objects on any broker, and no change costs none', async () => {
@@ -233,14 +233,10 @@ test('loads that wait for the same table share one, which reads it after their c
   const table = new Table()
   const [began, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const versions: number[] = []
-  const broker = table.broker({
-    flaws: new Map(),
-    async of({ version, files }) {
-      versions.push(version)
-      began.resolve()
-      await mayEnd.promise
-      return new Map(files.map(file => [file, { rows: 1, bits: Uint8Array.of(1) }]))
-    },
+  const broker = table.broker(async version => {
+    versions.push(version)
+    began.resolve()
+    await mayEnd.promise
   })
   const first = broker.load()
   await began.promise
@@ -252,16 +248,4 @@ test('loads that wait for the same table share one, which reads it after their c
   assert.equal(await rowsOf(table.store, await first), 0)
   for (const load of later) assert.equal(await rowsOf(table.store, await load), 3)
   assert.deepEqual(versions, [0, 3])
-})
-
-test('a large file has a delete file for each range with outdated rows', async () => {
-  const table = new Table()
-  table.add(1, { stats: encodeStats({ numRecords: 8_000_003, minOffset: 0, maxOffset: 8_000_002 }) })
-  const bits = new Uint8Array(1_000_001).fill(0xff)
-  bits[1] = 0xfe
-  bits[1_000_000] = 0b100
-  const broker = table.broker({ flaws: new Map(), of: async ({ files }) => new Map([[files[0]!, { rows: 8_000_003, bits }]]) })
-  const [, ...deletes] = await filesOf(table.store, await broker.load())
-  await broker.close()
-  assert.deepEqual(await Promise.all(deletes.map(file => positionsOf(table.store, file))), [[8], [8_000_000, 8_000_001]])
 })

@@ -1,6 +1,5 @@
 /** A Delta table in memory whose data files exist only in its log, and brokers that describe it for Iceberg. */
 import assert from 'node:assert/strict'
-import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import { encodeCommit } from '../../storage/delta/actions.ts'
 import type { AddFile, Commit } from '../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
@@ -34,7 +33,7 @@ export class Table {
     this.commit(creation({ topicId, layout }, 'created', 1))
   }
 
-  broker(current?: Pick<CurrentRows, 'of'>): { load(): Promise<TableMetadata>; close(): Promise<void> } {
+  broker(afterRead?: (version: number) => Promise<void>): { load(): Promise<TableMetadata>; close(): Promise<void> } {
     const tables = new IcebergTables({
       store: this.store,
       env: { ...testEnv(), clock: this.clock },
@@ -42,7 +41,6 @@ export class Table {
       parquet: { countRows: async () => 7 },
       storeUrl: 's3://bucket',
       retentionMs: HOUR,
-      ...(current && { current }),
       published: () => undefined,
       historyEnded: (_, reason) => this.ends.push(reason),
       cleanUpFailed: (_, error) => assert.fail(error as Error),
@@ -50,6 +48,7 @@ export class Table {
     const read = async () => {
       const state = stateOf({ location, snapshot: this.snapshot })
       await Promise.all(this.#puts)
+      await afterRead?.(state.version)
       return state
     }
     const source = { topicId, location, read }

@@ -4,7 +4,6 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { IncrementalAlterConfigs } from '../../protocol/messages/44-incremental-alter-configs.ts'
 import type { RecordToEncode } from '../../protocol/records/encoder.ts'
 import { encodeCommit } from '../../storage/delta/actions.ts'
 import type { Commit } from '../../storage/delta/actions.ts'
@@ -14,6 +13,7 @@ import { loadTable } from '../../storage/delta/load.ts'
 import { topicSchemaString } from '../../storage/delta/schema.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
+import { alterTopic } from '../api/support.ts'
 import { avroEncoder, avroType, changeHistory, compacted, consumerMap, plainHistory, record, withSchema } from '../current/support.ts'
 import { deletionVectorFile, deletionVectorOf } from '../storage/delta/support.ts'
 import { eventually, removeStore, startTestBroker } from '../support/broker.ts'
@@ -68,18 +68,17 @@ test('the current state is the map of a consumer', { skip: noDeltaReaders, concu
   }
 
   /** Returns the places of the current rows. The consumer reads last, so that it does not bring the table up to date. */
-  const compare = async (topic: string, decode?: Kind['decode'], refusal?: RegExp): Promise<string[]> => {
-    python.stdin.write(`${JSON.stringify({ topic, namespace: 'current' })}\n`)
-    const found = JSON.parse((await answers.next()).value as string) as Record<string, string[]>
+  const compare = async (topic: string, decode?: Kind['decode'], readers: readonly string[] = []): Promise<string[]> => {
+    const inSql = await sql(`SELECT ${decode ? '*' : `concat("partition", '@', "offset")`} FROM current.${topic}`)
+    if (readers.length > 0) python.stdin.write(`${JSON.stringify({ topic, namespace: 'current' })}\n`)
+    const found = (readers.length > 0 ? JSON.parse((await answers.next()).value as string) : {}) as Record<string, string[]>
     const { entries, places } = await consumerMap(client, topic, PARTITIONS, value => decode?.(value)['op'] === 'd')
     const afters = decode && sorted(entries.map(({ value }) => decode(value)['after']))
-    if (refusal !== undefined) assert.match(String(found['PyIceberg']), refusal)
-    for (const reader of refusal === undefined ? ['PyIceberg', 'DuckDB'] : ['DuckDB']) {
+    for (const reader of readers) {
       const rows = found[reader]!.map(row => JSON.parse(row) as Fields)
-      assert.deepEqual(rows.map(row => [row['partition'], row['offset']].map(Number).join('@')).sort(), places, reader)
-      if (afters) assert.deepEqual(sorted(rows.map(row => ((row['payload'] ?? row) as Fields)['after'])), afters, reader)
+      if (afters) assert.deepEqual(sorted(rows.map(({ id, total }) => ({ id, total }))), afters, reader)
+      else assert.deepEqual(rows.map(row => [row['partition'], row['offset']].map(Number).join('@')).sort(), places, reader)
     }
-    const inSql = await sql(`SELECT ${decode ? '*' : `concat("partition", '@', "offset")`} FROM current.${topic}`)
     assert.deepEqual(
       decode ? sorted(inSql.map(([id, total]) => ({ id, total }))) : inSql.flat().map(String).sort(),
       afters ?? places,
@@ -93,10 +92,13 @@ test('the current state is the map of a consumer', { skip: noDeltaReaders, concu
     (encode: (value: object) => unknown): Kind['history'] =>
     (random, count, partition) =>
       changeHistory(random, count, encode, 60, 60 * partition)
+  /** Each partition has its own keys, as with one partitioner. */
+  const plain: Kind['history'] = (random, count, partition) =>
+    plainHistory(random, count).map(one => ({ ...one, key: Buffer.concat([one.key!, Buffer.alloc(partition, '1')]) }))
   const kinds: Record<string, Kind> = {
-    bytes: { configs: {}, history: plainHistory },
-    json: { configs: json, history: plainHistory },
-    partitioned: { configs: {}, history: plainHistory, isPartitioned: true },
+    bytes: { configs: {}, history: plain },
+    json: { configs: json, history: plain },
+    partitioned: { configs: {}, history: plain, isPartitioned: true },
     envelopes: { configs: json, history: changes(value => value), decode: value => JSON.parse(value.toString()) },
     payloads: { configs: json, history: changes(withSchema), decode: value => JSON.parse(value.toString()).payload },
     avro: { configs: { 'bayou.value.format': 'schema' }, history: changes(avro), decode: value => avroType.fromBuffer(value.subarray(5)) },
@@ -111,14 +113,17 @@ test('the current state is the map of a consumer', { skip: noDeltaReaders, concu
       }
       for (let round = 0; round < 3; round++) {
         for (let partition = 0; partition < PARTITIONS; partition++) await client.produce(topic, partition, history(random, 100, partition))
-        await fetch(`${broker.http}/iceberg/v1/namespaces/current/tables/${topic}`, { headers })
+        await fetch(`${broker.http}/iceberg/v1/namespaces/topics/tables/${topic}`, { headers })
       }
       const before = await compare(topic, decode)
       assert.ok(before.length > 50)
-      const lag = { name: 'min.compaction.lag.ms', configOperation: 0, value: '0' }
-      await client.raw.send(IncrementalAlterConfigs, 1, { resources: [{ resourceType: 2, resourceName: topic, configs: [lag] }] })
+      await alterTopic(client.raw, { name: topic }, 'min.compaction.lag.ms', '0')
       await eventually('compaction', async () => (await consumerMap(client, topic, PARTITIONS)).records <= 60 * PARTITIONS, 120_000)
       assert.deepEqual(await compare(topic, decode), before)
+      await alterTopic(client.raw, { name: topic }, 'bayou.current.table', 'true')
+      const url = `${broker.http}/iceberg/v1/namespaces/current/tables/${topic}`
+      await eventually('the current-state table', async () => (await fetch(url, { headers })).ok, 120_000)
+      assert.deepEqual(await compare(topic, decode, ['PyIceberg', 'DuckDB']), before)
     }),
   )
 
@@ -141,8 +146,7 @@ test('the current state is the map of a consumer', { skip: noDeltaReaders, concu
     await delta.ask({ op: 'delete', table, where: '"offset" = 3' })
     await client.produce(topic, 0, values('dddee'))
     await eventually('consumers see the deletion', async () => (await consumerMap(client, topic, 1)).records === 10, 120_000)
-    const refusal = /PyIceberg cannot skip .* delta-rs .* bayou\.current\.table=true/
-    assert.deepEqual(await compare(topic, undefined, refusal), ['0@0', '0@10', '0@4', '0@5', '0@8'])
+    assert.deepEqual(await compare(topic), ['0@0', '0@10', '0@4', '0@5', '0@8'])
     const { path, objectBytes: size, partitionValues } = [...(await snapshotOf(topic)).allFiles()].find(({ first }) => first === 6)!
     const data = deletionVectorOf([2, 3, 4])
     const deletionVector = { storageType: 'u', pathOrInlineDv: '^-aqEH.-t@S}K{vb[*k^', offset: 1, sizeInBytes: data.length, cardinality: 3 }
@@ -152,8 +156,7 @@ test('the current state is the map of a consumer', { skip: noDeltaReaders, concu
       removes: [{ path, dataChange: true }],
       adds: [{ path, size, partitionValues, modificationTime: 1, dataChange: true, deletionVector }],
     })
-    assert.deepEqual(await compare(topic, undefined, refusal), ['0@0', '0@4', '0@5', '0@7'])
-    // Once all rows of that file are outdated, it is left out.
+    assert.deepEqual(await compare(topic), ['0@0', '0@4', '0@5', '0@7'])
     await client.produce(topic, 0, values('abc'))
     assert.deepEqual(await compare(topic), ['0@11', '0@12', '0@13', '0@7'])
   })

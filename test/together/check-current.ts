@@ -12,17 +12,27 @@ const UPSERT_MS_MAX = 120_000
 const PASSING = /not merged into its table yet|may lack values until|its table is not made yet/
 /** Writers of two versions take turns, which looks so. It excuses no row. */
 const RETURNED = /"extra" was dropped and added again/
+/** The refusal of a topic without a current-state table whose records have left. */
+const LOST = /retention or DeleteRecords has removed records/
 const DIFFERS = /differs from|may differ|may lack keys/
 
 export async function checkCurrent(run: Run, held: Held): Promise<void> {
   const { cluster, topic } = held
   if (topic.records.length === 0) return
-  const { rows, warnings } = await run.eventually(UPSERT_MS_MAX, async () => {
-    const answer = await query(held, `SELECT * FROM current.${topic.name}`)
+  const found = await run.eventually(UPSERT_MS_MAX, async () => {
+    const answer = await query(held, `SELECT * FROM current.${topic.name}`).catch((error: unknown) => {
+      age(topic, run.nowMs)
+      const mayHaveLost = topic.records.some(({ gone, mayLeave, mayBeHidden }) => gone !== null || mayLeave.length > 0 || mayBeHidden)
+      if (error instanceof Violation && LOST.test(error.message) && mayHaveLost && !hasCurrentTable(topic)) return null
+      throw error
+    })
+    if (answer === null) return null
     const passing = answer.warnings.find(warning => PASSING.test(warning))
     if (passing !== undefined && topic.records.some(({ gone }) => gone === null)) throw new Violation('a passing warning stays', passing)
     return { ...answer, warnings: answer.warnings.filter(warning => !RETURNED.test(warning)) }
   })
+  if (found === null) return
+  const { rows, warnings } = found
   age(topic, run.nowMs)
   const isWarned = warnings.some(warning => DIFFERS.test(warning))
   // Without a table, only the rows of a database can differ from those of the topic.
@@ -69,7 +79,7 @@ function checkRows(reader: string, topic: Topic, rows: readonly Row[], warnings:
     return record
   })
   const hasTable = hasCurrentTable(topic)
-  for (const history of historiesOf(topic, !hasTable && topic.kind !== 'debezium')) {
+  for (const history of historiesOf(topic)) {
     const [row, second] = present.filter(record => history.includes(record))
     if (second !== undefined) throw new Violation(`${reader} has a key twice`, described(topic, second) + said)
     const allowed = allowedOf(history, hasTable)

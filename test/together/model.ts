@@ -181,9 +181,9 @@ export function markUpserted(topic: Topic): void {
   for (const record of topic.records) if (record.gone !== 'deleted by another program') record.isUpserted = true
 }
 
-/** The records of each key, the last one first. `isPerPartition`: a key in two partitions counts as two. */
-export function historiesOf({ records }: Topic, isPerPartition: boolean): Sent[][] {
+/** The records of each key, the last one first. */
+export function historiesOf({ records }: Topic): Sent[][] {
   const keyed = records.filter(({ key }) => key !== null)
-  const byKey = Map.groupBy(keyed.toReversed(), ({ person, partition }) => `${person} ${isPerPartition ? partition : ''}`)
+  const byKey = Map.groupBy(keyed.toReversed(), ({ person }) => person)
   return [...byKey.values()]
 }

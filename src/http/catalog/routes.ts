@@ -1,18 +1,17 @@
 /**
- * The routes of the Iceberg catalog. The namespace `topics` has a table with the records of each topic, and `current` one with the last
- * record of each key. Listing a table needs DESCRIBE on its topic, and loading it or its credentials READ.
+ * The routes of the Iceberg catalog. The namespace `topics` has a table with the records of each topic, and `current` has the
+ * current-state tables. Listing a table needs DESCRIBE on its topic, and loading it or its credentials READ.
  *
  * Source: Iceberg's `rest-catalog-open-api.yaml`.
  */
-import { NoCurrentStateError } from '../../../storage/current/current-rows.ts'
-import type { CurrentRows } from '../../../storage/current/current-rows.ts'
+import { currentTableOf } from '../../../storage/current/location.ts'
 import { DeltaError } from '../../../storage/delta/errors.ts'
-import type { FreshTables } from '../../../storage/engine/fresh-tables.ts'
+import type { FreshTable, FreshTables } from '../../../storage/engine/fresh-tables.ts'
 import { datedBack } from '../../../storage/iceberg/dated-back.ts'
 import { NotIcebergError } from '../../../storage/iceberg/errors.ts'
 import { hashOf } from '../../../storage/iceberg/file-groups.ts'
 import { IcebergTables } from '../../../storage/iceberg/iceberg-tables.ts'
-import type { IcebergTablesParts, LoadedMetadata } from '../../../storage/iceberg/iceberg-tables.ts'
+import type { LoadedMetadata } from '../../../storage/iceberg/iceberg-tables.ts'
 import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import { obstacleInRecord } from '../../../storage/journal/obstacles.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
@@ -21,7 +20,6 @@ import type { ParquetCodec } from '../../../storage/parquet/parquet-codec.ts'
 import { withTimeout } from '../../../storage/tasks/timeout.ts'
 import { TimeSlice } from '../../../storage/tasks/time-slices.ts'
 import type { Broker } from '../../api/common/services.ts'
-import { whyNoCurrentState } from '../../topics/current-topics.ts'
 import { RateLimiter } from '../../logging/logging.ts'
 import { FairSlots } from '../../quotas/fair-slots.ts'
 import { ApiError } from '../api/contract/api-error.ts'
@@ -37,7 +35,6 @@ export interface CatalogParts {
   readonly store: ObjectStore
   readonly reader: FreshTables
   readonly parquet: Pick<ParquetCodec, 'countRows'>
-  readonly currentRows: CurrentRows
   readonly vendor: CredentialVendor
 }
 
@@ -59,10 +56,6 @@ const CLOSE_MS = 1000
  */
 const LOADS_MAX = 32
 const LOADS_OF_HOLDER_MAX = 16
-/** PyIceberg 0.12 fails with "Function 'array_take' has no kernel matching input types". */
-const NOT_FOR_PYICEBERG =
-  'PyIceberg cannot skip the outdated rows in files that delta-rs has rewritten, because pyarrow cannot take rows of binary_view; ' +
-  'set bayou.current.table=true on the topic, or read the view with DuckDB or SQL'
 const exists: Reply = { status: 204, body: '' }
 
 /** The catalog shows only where records are. Credentials for their files count as the records themselves. */
@@ -95,20 +88,18 @@ export class CatalogRoutes implements Routes {
   readonly #broker: Broker
   readonly #observer: CatalogObserver
   readonly #reader: FreshTables
-  readonly #currentRows: CurrentRows
   readonly #vendor: CredentialVendor
-  readonly #tables: Readonly<Record<Namespace, IcebergTables>>
+  readonly #tables: IcebergTables
   readonly #logLimiter: RateLimiter
 
-  constructor({ broker, store, reader, parquet, currentRows, vendor }: CatalogParts, observer: CatalogObserver) {
+  constructor({ broker, store, reader, parquet, vendor }: CatalogParts, observer: CatalogObserver) {
     const { env, config, storeLocation } = broker
     this.#broker = broker
     this.#observer = observer
     this.#logLimiter = new RateLimiter(env.clock)
     this.#reader = reader
     this.#vendor = vendor
-    this.#currentRows = currentRows
-    const parts: IcebergTablesParts = {
+    this.#tables = new IcebergTables({
       store,
       env,
       parquet,
@@ -119,8 +110,7 @@ export class CatalogRoutes implements Routes {
       historyEnded: (location, reason) =>
         broker.log.warn({ location, reason }, 'the Iceberg history of a table begins anew; incremental readers must start again'),
       cleanUpFailed: (location, err) => broker.log.warn({ location, err }, 'old Iceberg metadata could not be deleted'),
-    }
-    this.#tables = { topics: new IcebergTables(parts), current: new IcebergTables({ ...parts, current: currentRows }) }
+    })
   }
 
   unmatched(method: string): ApiError {
@@ -141,7 +131,7 @@ export class CatalogRoutes implements Routes {
   }
 
   async close(): Promise<void> {
-    await withTimeout(this.#broker.env.clock, CLOSE_MS, Promise.all(NAMESPACES.map(name => this.#tables[name].close())))
+    await withTimeout(this.#broker.env.clock, CLOSE_MS, this.#tables.close())
   }
 
   #endpoints(): string[] {
@@ -152,39 +142,41 @@ export class CatalogRoutes implements Routes {
   }
 
   async #list(call: Call): Promise<Reply> {
-    const { journal, env, config } = this.#broker
+    const { journal, env } = this.#broker
     const namespace = assertNamespace(namespaceOf(call))
     await journal.poll()
     const timeSlice = new TimeSlice(env.clock)
     const names: string[] = []
     for (const topic of Array.from(journal.state.topics.values())) {
-      const hasCurrent = (): boolean => whyNoCurrentState(topic, config) === null
-      const hasTable = obstacleInRecord('showAsIceberg', topic) === null && (namespace[0] !== 'current' || hasCurrent())
+      const hasTable = obstacleInRecord('showAsIceberg', topic) === null && (namespace[0] !== 'current' || currentTableOf(topic) !== null)
       if (hasTable && call.caller.may(onTopic('DESCRIBE', topic.name))) names.push(topic.name)
       if (timeSlice.isOver) await timeSlice.next()
     }
     return ok({ identifiers: names.sort().map(name => ({ namespace, name })) })
   }
 
-  async #metadataOf(topic: TopicRecord, namespace: Namespace, { signal, headers }: Call): Promise<LoadedMetadata & { folder: string }> {
-    const maintained = namespace === 'current' ? this.#reader.openCurrent(topic) : null
-    const reason = namespace === 'current' && maintained === null ? whyNoCurrentState(topic, this.#broker.config) : null
-    if (reason !== null) throw new NoCurrentStateError(reason)
+  async #metadataOf(topic: TopicRecord, namespace: Namespace, { signal }: Call): Promise<LoadedMetadata & { folder: string }> {
+    const maintained = namespace === 'current' ? this.#openCurrent(topic) : null
     const obstacle = obstacleInRecord('showAsIceberg', topic)
     if (obstacle !== null) throw new NotIcebergError(obstacle.reason)
     if (this.#broker.storeLocation === 'memory') throw new NotIcebergError('other programs cannot read the store memory:')
     if (maintained === null) {
       const source = { topicId: topic.id, ...(await this.#reader.open(topic, { flush: true, signal })) }
-      const mayFail = namespace === 'current' && String(headers['user-agent']).startsWith('PyIceberg/')
-      if (mayFail && (await this.#currentRows.skipsRowsOfViews(await source.read()))) throw new NoCurrentStateError(NOT_FOR_PYICEBERG)
-      return { ...(await this.#tables[namespace].load(source, signal)), folder: source.location }
+      return { ...(await this.#tables.load(source, signal)), folder: source.location }
     }
     await this.#reader.awaitUpsert(topic, signal)
-    // Refuse until the table exists. Serving the topic's files with position deletes meanwhile would give the same name other columns.
     if ((await maintained.readIfExists()) === null)
       throw new ApiError(503, 'TABLE_NOT_READABLE', `the current-state table of ${topic.name} is made with its first records`)
-    const loaded = await this.#tables.topics.load({ topicId: hashOf(topic.id, 'current table'), ...maintained }, signal)
+    const loaded = await this.#tables.load({ topicId: hashOf(topic.id, 'current table'), ...maintained }, signal)
     return { ...loaded, folder: maintained.location }
+  }
+
+  #openCurrent(topic: TopicRecord): FreshTable {
+    const table = this.#reader.openCurrent(topic)
+    if (table !== null) return table
+    const reason =
+      obstacleInRecord('showCurrentState', topic)?.reason ?? 'it has no current-state table; set bayou.current.table=true on the topic'
+    throw new ApiError(400, 'TABLE_NOT_READABLE', `current.${topic.name} cannot be served: ${reason}`)
   }
 
   async #credentialOf(topic: TopicRecord, folder: string, call: Call): Promise<StorageCredential> {
@@ -194,7 +186,7 @@ export class CatalogRoutes implements Routes {
   /** Running queries renew their credentials here, so nothing is flushed. */
   async #loadCredentials(call: Call): Promise<Reply> {
     const topic = await topicOf(call)
-    const maintained = namespaceOf(call)[0] === 'current' ? this.#reader.openCurrent(topic) : null
+    const maintained = namespaceOf(call)[0] === 'current' ? this.#openCurrent(topic) : null
     return ok({ 'storage-credentials': [await this.#credentialOf(topic, maintained?.location ?? this.#reader.locationOf(topic), call)] })
   }
 
@@ -222,8 +214,6 @@ export class CatalogRoutes implements Routes {
         ...(credential !== null && { 'storage-credentials': [credential] }),
       })
     } catch (error) {
-      if (error instanceof NoCurrentStateError)
-        throw new ApiError(400, 'TABLE_NOT_READABLE', `current.${name} cannot be served: ${error.message}`)
       const isLasting = error instanceof NotIcebergError || (error instanceof DeltaError && error.kind === 'unsupported')
       throw isLasting
         ? new ApiError(400, 'TABLE_NOT_READABLE', `the table of ${name} cannot be served as Iceberg: ${error.message}`)

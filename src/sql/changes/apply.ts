@@ -19,6 +19,7 @@ import { provingAbsence } from '../../../storage/objects/absence.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import type { TopicLogConfig } from '../../../storage/partition/types.ts'
 import type { Config } from '../../config/settings.ts'
+import { asDecimal } from '../declared-decimals.ts'
 import { fieldOf } from '../fields/columns.ts'
 import { idHeader } from '../fields/decoded-rows.ts'
 import type { Job } from '../job.ts'
@@ -107,6 +108,8 @@ export interface StepParts {
   readonly aside?: SetAside | undefined
   readonly upserted: readonly (readonly [partition: number, below: number])[]
   readonly nowMs: number
+  /** Converts Base64 decimals to numbers. Not for rows that are stored, whose columns keep the types of the topic's table. */
+  readonly scalesDecimals?: boolean
 }
 
 export interface ReadStep extends ReadChanges {
@@ -131,16 +134,17 @@ export interface FoldedStep extends FoldedChanges {
  * Downloads the files of a step and reads their changes. Rejects with FileGoneError, StoreError, DeltaError, SqlError, or the reason for
  * which the job was aborted.
  */
-export async function readStep({ job, id, source, values, layouts, stored, step, aside, upserted, nowMs }: StepParts): Promise<ReadStep> {
+export async function readStep(stepParts: StepParts): Promise<ReadStep> {
+  const { job, id, source, values, layouts, stored, step, aside, upserted, nowMs, scalesDecimals = false } = stepParts
   const { metadata } = source.state
   const shape = shapeOf(metadata, source.fields, stored.facts.isDatabase)
   const isReplaced = stored.files.length === 0 && stored.facts.shape !== shape.kind
-  const columns = nextColumns(isReplaced ? [] : stored.columns, shape)
+  const unscaled = nextColumns(isReplaced ? [] : stored.columns, shape)
   const copies = await job.download({ ...source, files: step.files })
   const isPartitioned = source.partitionColumns.length > 0
   const files = copies.map((copy, at) => ({ ...copy, partition: isPartitioned ? (step.files[at]!.partition ?? -1) : -1 }))
-  const noted = await notesOf(job, id, source, stored, columns)
-  const parts = [noted, aside === undefined ? null : await takeAside(job, id, aside, stored, columns)].filter(part => part !== null)
+  const noted = await notesOf(job, id, source, stored, unscaled)
+  const parts = [noted, aside === undefined ? null : await takeAside(job, id, aside, stored, unscaled)].filter(part => part !== null)
   const notes = parts.length === 0 ? null : `(${parts.join(' UNION ALL ')})`
   const read = await job.changes('read', {
     id,
@@ -157,6 +161,10 @@ export async function readStep({ job, id, source, values, layouts, stored, step,
       upserted,
       nowMs,
     },
+  })
+  const columns = unscaled.map((column): NextColumn => {
+    const decimal = scalesDecimals && read.declared.length > 0 ? asDecimal(column.field.name, source.fields, read.declared) : null
+    return decimal === null ? column : { ...column, field: { ...column.field, type: decimal.type }, value: decimal.value, isScaled: true }
   })
   const records = files.length === 0 ? null : recordsOf(files, source, columns, shape)
   const { schema, keysHaveIds, isDoubtful } = await job.unlessEnded(

@@ -3,6 +3,7 @@
  * their changes, that is, applies them to the rows of their keys. `id` is the name prefix of the DuckDB tables of a step. The helper
  * columns and table names below, such as `placeColumn` and `keysOf`, are defined in `columns.ts`.
  */
+import type { DeclaredSchema } from '../../../storage/current/debezium/declared-scales.ts'
 import type { ChangeOptions } from '../../../storage/current/read-changes.ts'
 import type { SeenForms } from '../../../storage/current/source-schema.ts'
 import type { Facts, FileFacts, Reinsert, RowFlaw } from '../../../storage/current/table-format.ts'
@@ -23,6 +24,8 @@ export interface ReadChanges {
   readonly facts: Facts
   readonly signs: Pick<Facts, 'isDatabase' | 'keysHaveIds'>
   readonly seen: SeenForms
+  /** The schemas of Kafka Connect that the format `json` has stored as text, if one of them declares a decimal. */
+  readonly declared: readonly DeclaredSchema[]
   /** Indexes of the files of the current-state table that may hold one of the changed keys. */
   readonly touched: readonly number[]
   /** The number of changes in the topic's files that were read. */

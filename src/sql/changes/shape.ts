@@ -74,6 +74,8 @@ export interface NextColumn {
   readonly winner?: DeltaField | undefined
   /** The SQL expression for its value in the topic's table; null if the topic no longer has the column. */
   readonly value: string | null
+  /** Set if `value` converts a Base64 decimal to a number. */
+  readonly isScaled?: true
 }
 
 /**

@@ -58,7 +58,7 @@ export function keySchemaOf(key: Buffer, keysHaveIds: boolean): number {
 }
 
 /** Whether the key has the schema that Debezium gives to keys. Flattened events have no other sign. */
-export function isDatabaseKey(view: RowView, row: number): boolean {
+function isDatabaseKey(view: RowView, row: number): boolean {
   const { key } = view
   if (lengthAt(key, row) <= DATABASE_KEY_NAME.length || key!.bytes[key!.offsets[row]!] !== SCHEMA_START[0]) return false
   const bytes = keyAt(view, row)!

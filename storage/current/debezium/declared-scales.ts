@@ -9,11 +9,8 @@ import type { RowView } from '../../parquet/row-view.ts'
 export interface DeclaredSchema {
   /** The value of `schema`, or of `schema.fields` if that is a struct. */
   readonly text: string
-  /** By the name of a field of `after`. */
-  readonly scales: ReadonlyMap<string, number>
-  /** Fields for which `bayou.value.json.hints` states another scale, so that their values are too large or too small. */
-  readonly misread: readonly string[]
-  /** The `misread` fields, and the fields that are stored as Base64. */
+  readonly scales: readonly (readonly [fieldOfAfter: string, scale: number])[]
+  /** The fields that are stored as Base64, or for which `bayou.value.json.hints` states another scale. */
   readonly unscaled: readonly string[]
 }
 
@@ -25,6 +22,11 @@ export class DeclaredScales {
   #leaves: readonly LeafValues[] | undefined
   #leaf: LeafValues | undefined
   #last: { readonly bytes: Buffer; readonly schema: DeclaredSchema } | undefined
+
+  /** The schemas of all rows so far. Empty if none declares a decimal. */
+  get schemas(): DeclaredSchema[] {
+    return this.#known.values().some(({ scales }) => scales.length > 0) ? [...this.#known.values()] : []
+  }
 
   at({ typed }: RowView, row: number): DeclaredSchema | undefined {
     if (typed === null) return undefined
@@ -59,7 +61,7 @@ function schemaOf(text: string, leaves: readonly LeafValues[]): DeclaredSchema {
     return scale !== undefined && isDecimal(type) && digitsOf(type).scale !== scale ? path[2]! : []
   })
   const texts = leaves.flatMap(({ type, path }) => (type === 'string' && path[1] === 'after' && scales.has(path[2]!) ? path[2]! : []))
-  return { text, scales, misread, unscaled: [...misread, ...texts] }
+  return { text, scales: [...scales], unscaled: [...misread, ...texts] }
 }
 
 /** Returns the members of a struct, given its schema or the `fields` of that schema. */

@@ -18,6 +18,11 @@ export function keyDocuments(schema: ValueSchema, columns: TypedColumns, parentO
   return (bytes, _start, body, end, row) => {
     const parent = parentOf()
     if (parent === null) return null
-    return (documents ??= new EnvelopeReader(schema, columns, { hints: [], takesStrays: true, parent }, declared)).fill(bytes, body, end, row)
+    return (documents ??= new EnvelopeReader(schema, columns, { hints: [], takesStrays: true, parent }, declared)).fill(
+      bytes,
+      body,
+      end,
+      row,
+    )
   }
 }

@@ -416,9 +416,9 @@ test('a string that is no UTF-8 has U+FFFD in its column, and leaves the other f
     assert.equal(proto.add(message, Buffer.concat([field(1, text), numbers(2, 1)])), 'encoding')
     assert.deepEqual([avro.row(), proto.row()], [expected, expected])
     const documents = [`{"a":"x","s":"ok","n":1}`, `{"a":"y","s":"${start}é","n":1}`].map(json => Buffer.from(json, 'latin1'))
-      const table = new JsonTable()
-      await table.flush(documents)
-      assert.deepEqual(table.columns(), { a: ['x', 'y'], s: ['ok', expected.s], n: [1n, 1n] })
-      assert.deepEqual(await table.consumed(), documents)
+    const table = new JsonTable()
+    await table.flush(documents)
+    assert.deepEqual(table.columns(), { a: ['x', 'y'], s: ['ok', expected.s], n: [1n, 1n] })
+    assert.deepEqual(await table.consumed(), documents)
   }
 })

@@ -79,6 +79,13 @@ describe('two fields never share a column', () => {
   })
 })
 
+it('arrays and times get their types in new columns, and stay text in those of the table', async () => {
+  const old = new JsonTable(200, [template, column('tags', 'string'), column('at', 'string')])
+  const table = await flushed([[{ tags: [1], at: '2026-03-01T10:00:00Z', more: [1], seen: '1970-01-01T00:00:01Z' }]], old)
+  assert.partialDeepStrictEqual(table.columns(), { tags: ['[1]'], at: ['2026-03-01T10:00:00Z'], seen: [1_000_000n] })
+  assert.match(table.metadata.schemaString, /"name":"more","type":\{"type":"array"/)
+})
+
 describe('no number is rounded', () => {
   const documents = (numbers: readonly string[]): string[] => numbers.map(number => `{"n":${number}}`)
 

@@ -11,29 +11,29 @@ import { writtenBy, writtenText } from '../../support/json-writers.ts'
 import { JsonTable } from './support.ts'
 import { fc } from '../../support/fast-check.ts'
 
-  const columnsOf = async (documents: readonly string[]) => {
-    const table = new JsonTable()
-    await table.flush(documents)
-    await table.merge()
-    assert.deepEqual((await table.consumed()).map(String), documents)
-    return table.columns()
-  }
+const columnsOf = async (documents: readonly string[]) => {
+  const table = new JsonTable()
+  await table.flush(documents)
+  await table.merge()
+  assert.deepEqual((await table.consumed()).map(String), documents)
+  return table.columns()
+}
 
-  test('all libraries get the same columns', async () => {
-    const documents = Object.values(writtenBy)
-    const all = (value: unknown) => documents.map(() => value)
-    assert.deepEqual(await columnsOf(documents), { text: all(writtenText), large: all(1e25), small: all(1e-7) })
-  })
+test('all libraries get the same columns', async () => {
+  const documents = Object.values(writtenBy)
+  const all = (value: unknown) => documents.map(() => value)
+  assert.deepEqual(await columnsOf(documents), { text: all(writtenText), large: all(1e25), small: all(1e-7) })
+})
 
-  test('NaN and the infinities are doubles, and other words are not', async () => {
-    const words = ['1', '2', '3', '4', 'NaN', 'Infinity', '-Infinity', '0.5', '-NaN', 'None', 'Infinit', 'NaN1']
-    const { id, x } = await columnsOf(words.map(word => `{"id": 7, "x": ${word}}`))
-    assert.deepEqual(x, [1, 2, 3, 4, NaN, Infinity, -Infinity, 0.5, null, null, null, null])
-    assert.deepEqual(
-      id,
-      x.map(value => (value === null ? null : 7n)),
-    )
-  })
+test('NaN and the infinities are doubles, and other words are not', async () => {
+  const words = ['1', '2', '3', '4', 'NaN', 'Infinity', '-Infinity', '0.5', '-NaN', 'None', 'Infinit', 'NaN1']
+  const { id, x } = await columnsOf(words.map(word => `{"id": 7, "x": ${word}}`))
+  assert.deepEqual(x, [1, 2, 3, 4, NaN, Infinity, -Infinity, 0.5, null, null, null, null])
+  assert.deepEqual(
+    id,
+    x.map(value => (value === null ? null : 7n)),
+  )
+})
 
 test('a stored string that reads NaN keeps its quotes in a column of strings and other JSON', () => {
   for (const [text, expected] of Object.entries({ NaN: '"NaN"', '[-Infinity]': '"[-Infinity]"', '[1]': '[1]' })) {

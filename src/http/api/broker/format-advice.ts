@@ -114,7 +114,7 @@ export async function formatFindings(context: BrokerContext): Promise<Finding[]>
     return [
       ...checkFormat(topic.name, formatsOf(topic, config).values?.format ?? 'bytes', formats ?? []),
       ...(changes ? checkChanges(topic.name, changes, currentTableOf(topic) !== null) : []),
-      ...checkCurrentTable(topic.name, currentTableOf(topic) === null ? (parts.currentRows.flaws.get(topic.location) ?? []) : flaws),
+      ...checkCurrentTable(topic.name, currentTableOf(topic) === null ? [] : flaws),
     ]
   })
 }

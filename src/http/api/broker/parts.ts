@@ -1,6 +1,5 @@
 /** The components and services that the API's operations use in a broker. */
 import type { ChangeSigns } from '../../../doctor/debezium.ts'
-import type { CurrentRows } from '../../../../storage/current/current-rows.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { ParquetCodec } from '../../../../storage/parquet/parquet-codec.ts'
 import type { Scope } from '../../../../storage/tasks/scope.ts'
@@ -29,7 +28,6 @@ export interface BrokerParts {
   readonly source: HttpSource
   readonly tables: TableAccess
   readonly vendor: CredentialVendor
-  readonly currentRows: CurrentRows
   readonly parquet: Pick<ParquetCodec, 'findRows' | 'listErased' | 'findHidden'>
   readonly groupLags: GroupLags
   readonly recordTimes: RecordTimes

@@ -98,7 +98,6 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
   const warnings: string[] = []
   const found: TopicRecord[] = []
   const topicsOf = (openEarly: Topics['open']): Topics => ({
-    currentRows: parts.currentRows,
     stepLimits: stepLimitsOf(broker.config),
     openCurrent(topic, isStaleOk) {
       const table = parts.tables.reader.openCurrent(topic, isStaleOk)

@@ -154,7 +154,7 @@ export async function openTable(record: TopicRecord, { tables }: AdminParts): Pr
 
 async function currentOf(record: TopicRecord, { parts, clock }: BrokerContext): Promise<Pick<Table, 'current' | 'currentFlaws'>> {
   const table = parts.tables.reader.openCurrent(record)
-  if (table === null) return { current: null, currentFlaws: [...(parts.currentRows.flaws.get(record.location) ?? [])] }
+  if (table === null) return { current: null, currentFlaws: [] }
   const [{ store, location }, state] = [table, await table.readIfExists()]
   const current = {
     location: `${store.url}/${location}`,

@@ -63,9 +63,7 @@ const table = z.object({
     .describe('The current-state table, which has one row per key. Null unless bayou.current.table=true.'),
   currentFlaws: z
     .array(z.string())
-    .describe(
-      'Known differences between current.TOPIC and its source, each with a suggested fix. Without a current-state table, these are the ones that this broker found when current.TOPIC was last read.',
-    ),
+    .describe('Known differences between the current-state table and its source, each with a suggested fix. Empty without such a table.'),
   streamPause: z
     .object({
       ms: z.number(),

@@ -98,7 +98,8 @@ export class ChangeSet {
       moves.has ||= link !== null && kind !== 'row'
     }
     const touched = [...fileKeys.keys()].filter(file => this.#starts[file]! < this.#starts[file + 1]!)
-    return { facts: this.#facts, signs, seen: reader.seen(), touched, changes: count, leftOut: [...leftOut], hasMoves: moves.has }
+    const [seen, declared] = [reader.seen(), reader.scales.schemas]
+    return { facts: this.#facts, signs, seen, declared, touched, changes: count, leftOut: [...leftOut], hasMoves: moves.has }
   }
 
   async setAside(input: ChangesToSetAside): Promise<SetAsideChanges> {

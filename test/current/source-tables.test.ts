@@ -1,57 +1,16 @@
-/** The rows of a database, as the scan of a topic without a current-state table finds them. databases.slow.ts has the table and SQL. */
+/** What one upsert makes of the changes of several database tables in one topic. databases.slow.ts has the stored table and SQL. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { encodeBatch } from '../../protocol/records/encoder.ts'
 import type { RecordToEncode } from '../../protocol/records/encoder.ts'
-import { doubtsOf, flawsOf } from '../../storage/current/flaws.ts'
-import { joinBody } from '../../storage/objects/keys.ts'
-import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
-import { seededRandom } from '../support/env.ts'
-import { Database, PARTITIONS, kinds, layouts, rowsIn } from './databases.ts'
 import type { Sent } from './databases.ts'
+import { Table } from './folded-table.ts'
 import { record } from './support.ts'
 
-const SEEDS = Number(process.env['SEEDS'] ?? 2)
-const parquet = new InlineParquet()
-
-/** The files have up to 40 records, and the newest comes first. */
-async function scan(sent: readonly Sent[], keyBytesMax = 2 ** 20) {
-  const parts: { partition: number; baseOffset: number; records: RecordToEncode[] }[] = []
-  for (let partition = 0; partition < PARTITIONS; partition++) {
-    const records = sent.filter(one => one.partition === partition).map(one => one.record)
-    for (let baseOffset = 0; baseOffset < records.length; baseOffset += 40)
-      parts.unshift({ partition, baseOffset, records: records.slice(baseOffset, baseOffset + 40) })
-  }
-  const [files, starts] = [[] as Uint8Array[], [0]]
-  for (const { baseOffset, records } of parts) {
-    const batches = [encodeBatch({ records, baseOffset })]
-    files.push(joinBody((await parquet.encode({ batches, fromOffset: 0, endOffset: 2 ** 30, compression: 'none' })).parquet!))
-    starts.push(starts.at(-1)! + Math.ceil(records.length / 8) * 8)
-  }
-  const options = {
-    starts: Uint32Array.from(starts),
-    partitions: Int32Array.from(parts, ({ partition }) => partition),
-    envelopes: [],
-    lists: [],
-  }
-  const { bits, database } = (await parquet.latestRows({ ...options, files, keysHaveIds: false, keyBytesMax, passesMax: 8 }))!
-  const current = parts.flatMap(({ records }, at) => records.filter((_, row) => bits[(starts[at]! + row) >> 3]! & (1 << (row & 7))))
-  const facts = { ...database!, schema: {}, isDoubtful: false }
-  const warnings = [...flawsOf(facts).map(({ text }) => text), ...doubtsOf(facts)].join('\n')
-  return { rows: rowsIn(current), warnings }
+async function scan(sent: readonly Sent[]): Promise<{ rows: number[][]; warnings: string }> {
+  const table = new Table()
+  await table.upsert(sent)
+  return { rows: table.state.rows, warnings: table.state.warnings.join('\n') }
 }
-
-for (const kind of kinds)
-  test(`${kind}: the rows are those of the database, through truncates, fail-overs and changes that come again`, async () => {
-    for (let seed = 0; seed < SEEDS; seed++) {
-      const layout = layouts[(2 * kinds.indexOf(kind) + seed) % layouts.length]!
-      const database = new Database(seededRandom(seed * 100 + kinds.indexOf(kind)), kind, layout, 1000)
-      const sent = database.run(80)
-      // With little memory, the keys that several tables have take several passes.
-      const found = await scan(sent, seed % 2 === 1 ? 2 ** 15 : undefined)
-      assert.deepEqual(found, { rows: database.rows, warnings: '' }, `${layout}, seed ${seed}`)
-    }
-  })
 
 /** Each message is `<op> <table> <id>`, a second after the one before it. A snapshot has the position that follows. */
 function history(connector: string, ...messages: string[]): Sent[] {
