@@ -2,7 +2,7 @@
  * The interface through which a job mounts tables and runs SQL over them in its child process. Only one call may be in progress at a time.
  */
 import { setMaxListeners } from 'node:events'
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { topicFields } from '../../storage/delta/schema.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
@@ -16,7 +16,7 @@ import { TableCopy, assertCopyable } from './copy.ts'
 import type { DeriveCall, DeriveCalls } from './derive/calls.ts'
 import { SqlError } from './errors.ts'
 import type { SchemaChange, SchemaHistory } from './fields/schema-change.ts'
-import { identifier, literal } from './sql-text.ts'
+import { identifier } from './sql-text.ts'
 import { mountedFileOf } from './tables.ts'
 import type { Table } from './tables.ts'
 
@@ -69,31 +69,19 @@ export class Job {
   /**
    * Returns the quoted name of a view of the rows of a table. The view has two extra columns: `__delta_bayou_file` (`fileColumn`) is an
    * index into `table.files`, and `__delta_bayou_row` (`rowColumn`) the position in that file. Nothing is read until a `select` needs it.
-   * `kept` has a bit for each row of each file: the view then has only the rows whose bit is set. Throws DeltaError.
+   * Throws DeltaError.
    */
-  async mount(table: Table, kept?: readonly Uint8Array[]): Promise<string> {
+  async mount(table: Table): Promise<string> {
     const { folder, signal } = this
     const { fields, partitionColumns } = table
     const id = `bayou table ${this.#copies.size}`
     this.#copies.set(id, new TableCopy(table, { folder, id, signal, unlessEnded: read => this.unlessEnded(read) }))
-    let bits = 0
-    const mountedFile = (file: TableFile, index: number): MountedFile => {
+    const mountedFile = (file: TableFile): MountedFile => {
       assertCopyable(file)
-      const firstBit = bits
-      bits += 8 * (kept?.[index]!.length ?? 0)
-      return { ...mountedFileOf(file, table), ...(kept && { firstBit }) }
+      return mountedFileOf(file, table)
     }
-    const filesFrom = (at: number): MountedFile[] => table.files.slice(at, at + STEP_ITEMS).map((file, n) => mountedFile(file, at + n))
-    const files = filesFrom(0)
-    const keptRows = `${id} kept`
-    if (kept?.some(({ length }) => length > 0) === true) {
-      await writeFile(join(folder, keptRows), Buffer.concat(kept))
-      // As a variable the bits are a constant of the plan. A join might copy them for each row.
-      await this.execute(`SET VARIABLE ${identifier(keptRows)} = (SELECT content::BIT FROM read_blob(${literal(keptRows)}))`)
-    }
-    await this.unlessEnded(
-      this.#parts.child.call('mount', { id, fields, partitionColumns, fixedColumns, files, ...(kept && { keptRows }) }),
-    )
+    const filesFrom = (at: number): MountedFile[] => table.files.slice(at, at + STEP_ITEMS).map(mountedFile)
+    await this.unlessEnded(this.#parts.child.call('mount', { id, fields, partitionColumns, fixedColumns, files: filesFrom(0) }))
     for (let at = STEP_ITEMS; at < table.files.length; at += STEP_ITEMS)
       await this.unlessEnded(this.#parts.child.call('addFiles', filesFrom(at)))
     return identifier(id)

@@ -92,7 +92,7 @@ export interface SeenForms {
 
 export type Layouts = Pick<SchemaLayouts, 'byRef'>
 
-export interface FollowedSchema {
+interface FollowedSchema {
   readonly schema: SourceSchema
   /** Whether keys have the id of a schema that Debezium has made for them. */
   readonly keysHaveIds: boolean

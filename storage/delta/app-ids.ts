@@ -19,10 +19,6 @@ export function cleanAppId(topicId: TopicId, partition: number, restoredAt = 0):
   return `bayou/${topicId}/${partition}/compacted${restoredAt === 0 ? '' : `-${restoredAt}`}`
 }
 
-export function isCleanAppId(appId: string): boolean {
-  return /^bayou\/[^/]+\/\d+\/compacted(?:-\d+)?$/.test(appId)
-}
-
 /** `txn.appId` whose version is that of the last RESTORE of the table of a compacted topic. */
 export function restoredAppId(topicId: TopicId): string {
   return `bayou/${topicId}/restored`

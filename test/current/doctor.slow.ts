@@ -70,7 +70,7 @@ test('each finding names its topic, its columns and the setting that helps', asy
     ...Object.fromEntries(
       ['defaults', 'avro', 'vectors', 'mariadb', 'oracle', 'mongodb', 'vitess'].map(name => [
         `debezium.table topic ${name}`,
-        /only after current\.\S+ has been queried.*bayou\.current\.table=true/,
+        /current\.\S+ is not in the Iceberg catalog.*bayou\.current\.table=true/,
       ]),
     ),
   }

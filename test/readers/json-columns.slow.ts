@@ -21,7 +21,7 @@ const seed = Number(process.env['FUZZ_SEED'] ?? 1)
 
 type Document = Readonly<Record<string, unknown>>
 
-/** Each name has one type. Every field can be missing or null, except `id`: an object of nulls alone has no column to begin with. */
+/** Each name has one type. Every field can be missing or null, except `id`: an object of nulls, like an empty list, has no column yet. */
 function objects(depth: number): fc.Arbitrary<Document> {
   const inner = depth === 0 ? {} : { o: objects(depth - 1), O: objects(0) }
   const optional = {
@@ -29,7 +29,7 @@ function objects(depth: number): fc.Arbitrary<Document> {
     S: fc.boolean(),
     'a b': fc.integer().map(n => n + 0.5),
     a_b: fc.integer(),
-    list: fc.array(fc.nat(9), { maxLength: 2 }),
+    list: fc.array(fc.nat(9), { minLength: 1, maxLength: 2 }),
     ...inner,
   }
   const fields = Object.entries<fc.Arbitrary<unknown>>(optional).map(([name, value]) => fc.tuple(fc.constant(name), fc.option(value)))
@@ -46,7 +46,7 @@ const histories = fc.array(
 
 function expected({ type }: ValueField, value: unknown): unknown {
   if (value === undefined || value === null) return null
-  if (typeof type === 'string') return Array.isArray(value) ? JSON.stringify(value) : value
+  if (typeof type === 'string' || Array.isArray(value)) return value
   assertHasColumns(type, value as Document)
   return Object.fromEntries(type.map(field => [field.name, expected(field, (value as Document)[ownerOf(field)!])]))
 }

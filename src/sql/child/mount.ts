@@ -101,7 +101,7 @@ type ByFile = (name: string, type: string, textOf: (part: Part) => string | null
 
 /** The columns of the files are read as c0, c1, …, so that none hides `file_index` or `file_row_number`. */
 async function rowsOfFiles(table: MountedTable, paths: string, needed: ReadonlySet<DeltaField>, byFile: ByFile): Promise<string> {
-  const { files, keptRows } = table
+  const { files } = table
   // The schema must not be empty.
   const schema = [`'bayou, no field': {name: 'none', type: 'INTEGER', default_value: NULL}`]
   const valueOf = async (field: DeltaField, index: number): Promise<string> => {
@@ -117,11 +117,7 @@ async function rowsOfFiles(table: MountedTable, paths: string, needed: ReadonlyS
   }
   const columns: string[] = []
   for (const [index, field] of columnsOf(table).entries()) columns.push(`${await valueOf(field, index)} AS ${identifier(field.name)}`)
-  const rows = `SELECT ${columns.join(', ')} FROM read_parquet(${paths}, hive_partitioning = false, schema = MAP {${schema.join(', ')}})`
-  if (keptRows === undefined) return rows
-  const firstBit = await byFile('bit', 'INTEGER', ({ file, groups }) => String(files[file]!.firstBit! + groups[0]!.firstRow))
-  // DuckDB counts from the highest bit of a byte.
-  return `${rows} WHERE get_bit(getvariable(${literal(keptRows)}), xor(${firstBit} + file_row_number::INTEGER, 7)) = 1`
+  return `SELECT ${columns.join(', ')} FROM read_parquet(${paths}, hive_partitioning = false, schema = MAP {${schema.join(', ')}})`
 }
 
 function before({ path, isDescending }: Order, frontier: bigint | null): string {

@@ -67,9 +67,9 @@ export class Selection {
   /** Each call chooses more rows than the one before, until `isAll` is true. */
   async next(): Promise<Chosen> {
     const { paths, stop } = this.need
-    const { files, keptRows } = this.#table
+    const { files } = this.#table
     this.#files ??= await this.#candidates()
-    if (paths.length === 0 && keptRows === undefined && this.need.within === undefined) {
+    if (paths.length === 0 && this.need.within === undefined) {
       const unknown = this.#files.filter(({ file }) => files[file]!.rows === undefined)
       const counted = this.#files.reduce((sum, { file }) => sum + (files[file]!.rows ?? 0), 0)
       return { ...(await this.#choose(unknown, Infinity)), counted }
@@ -120,8 +120,8 @@ export class Selection {
    * row group, so that its positions differ from those in the file by a constant.
    */
   #needsPositions(file: number): boolean {
-    const { files, keptRows } = this.#table
-    return files[file]!.hasVector === true || keptRows !== undefined || this.need.paths.some(([column]) => column!.name === rowColumn)
+    const { files } = this.#table
+    return files[file]!.hasVector === true || this.need.paths.some(([column]) => column!.name === rowColumn)
   }
 
   async #candidates(): Promise<Candidate[]> {
