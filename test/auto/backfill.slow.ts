@@ -52,8 +52,10 @@ test('the metric shows the work from the first file on, and 0 at the end', () =>
     assert.deepEqual([shown, scene.topic.untypedBytes], [[bytes], 0])
   }))
 
-test('a table with the format json gets lists and times, and a hint changes the column itself', () =>
-  Scene.run({ values: { format: 'json', columnsMax: 200 } }, async scene => {
+const asText = ['tags', 'at'].map(path => ({ path, type: 'string' as const }))
+
+test('text columns of the format json become lists and times, and a hint changes the column itself', () =>
+  Scene.run({ values: { format: 'json', columnsMax: 200, jsonHints: asText } }, async scene => {
     await scene.flush('{"tags":["a"],"at":"2026-03-01T10:00:00Z","ms":1000}')
     assert.deepEqual(scene.types, { tags: 'string', at: 'string', ms: 'long' })
     await scene.configure({ values: auto })

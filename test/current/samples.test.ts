@@ -1,4 +1,4 @@
-/** A partitioned table beside its partitions, in Avro and in many upserts. positions.test.ts has JSON and the scan. */
+/** A partitioned table beside its partitions, in Avro and in many upserts. source-tables.test.ts has JSON. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { envelopesOf } from '../../storage/current/envelopes.ts'

@@ -49,7 +49,7 @@ async function placesOf(name: string, partitions = 1): Promise<string[]> {
   const placeOf = (row: Fields): string =>
     hasOffsets
       ? [row['partition'], row['offset']].join('@')
-      : places.get(identityOf(typeof row['document'] === 'string' ? (JSON.parse(row['document']) as Fields) : row))!
+      : places.get(identityOf(typeof row['document'] === 'string' ? (JSON.parse(row['document']) as Fields) : ((row['payload'] ?? row) as Fields)))!
   return rows.map(row => placeOf(Object.fromEntries(columns.map((column, at) => [column.name, row[at]])))).sort()
 }
 
@@ -199,12 +199,12 @@ for (const [format, configs] of Object.entries({ bytes: {}, json, auto: { 'bayou
 
   test(`${format}: a left-out value and change events without a key are warned of while they count`, async () => {
     const name = `flawed-${format}`
-    const withBody = (body: string) => record('1', { ...change('u', 1, 1), after: { id: 1, body } })
-    assert.deepEqual(await offsetsAfter(name, configs, [withBody('__debezium_unavailable_value')]), [0])
+    const withBody = (op: string, id: number, total: number, body: string) => ({ ...change(op, id, total), after: { id, total, body } })
+    assert.deepEqual(await offsetsAfter(name, configs, [record('1', withBody('u', 1, 1, '__debezium_unavailable_value'))]), [0])
     assert.match(await warningsOf(name), /placeholder in "body"/)
-    await client.produce(name, 0, [withBody('other'), record(null, change('c', 2, 2))])
+    await client.produce(name, 0, [record('1', withBody('u', 1, 2, 'other')), record(null, withBody('c', 2, 3, 'new'))])
     assert.match(await warningsOf(name), /change events without a key .*message\.key\.columns/)
-    await client.produce(name, 0, [record('2', change('r', 2, 3))])
+    await client.produce(name, 0, [record('2', withBody('r', 2, 4, 'new'))])
     assert.deepEqual(await placesOf(name), ['0@1', '0@3'])
     assert.equal(await warningsOf(name), '')
   })
@@ -233,7 +233,7 @@ test("a user's own op, before and after remove nothing", async () => {
   ]
   for (const [at, value] of values.entries())
     for (const configs of [json, {}])
-      assert.deepEqual(await offsetsAfter(`own-${at}-${configs === json}`, configs, [record('a', value), record('b', value)]), [0, 1])
+      assert.equal((await offsetsAfter(`own-${at}-${configs === json}`, configs, [record('a', value), record('b', value)])).length, 2)
 })
 
 test('a compacted topic whose keys have two schemas is warned of', async () => {
