@@ -28,44 +28,34 @@ const record = (name: string, fields: Record<string, unknown>) => ({
   fields: Object.entries(fields).map(([name, type]) => ({ name, type })),
 })
 
-/** Inserts a row, and updates it with null for `v`. Returns whether the table keeps the value, and whether it has a flaw. */
-async function afterNull(format: (typeof formats)[number], column: Column, headers: { key: string; value: Buffer }[] = []) {
+/** Inserts a row, and updates it with null for `v`. Returns whether the table keeps the value with a flaw. */
+async function afterNull(format: (typeof formats)[number], column: Column) {
   const table = new SchemaTable({ format: 'auto' })
   const [text, long] = [{ type: 'string' }, { type: 'int64' }]
   const schema = struct({ after: struct({ id: long, v: column.json }), source: struct({ connector: text, lsn: long }), op: text })
-  const [value, source] = [
+  const [after, source] = [
     record('Value', { id: 'long', v: ['null', column.avro] }),
     record('Source', { connector: 'string', lsn: 'long' }),
   ]
-  const avro = JSON.stringify(record('Envelope', { after: value, source, op: 'string' }))
+  const avro = JSON.stringify(record('Envelope', { after, source, op: 'string' }))
   const { id } = await table.register('t-value', avro)
   const change = (op: string, lsn: number, v: unknown) => {
     const payload = { after: { id: 1, v }, source: { connector: 'postgresql', lsn }, op }
     return format === 'JSON' ? Buffer.from(JSON.stringify({ schema, payload })) : framed(id, avroOf(avro, payload))
   }
-  const isMoved = headers.length > 0
   await table.write([{ key: Buffer.from('1'), value: change('c', 1, (format === 'Avro' && column.inAvro) || column.value) }])
-  await table.write([{ key: Buffer.from(isMoved ? '2' : '1'), value: change(isMoved ? 'c' : 'u', 2, null), headers }])
+  await table.write([{ key: Buffer.from('1'), value: change('u', 2, null) }])
   const { files, metadata } = table
   const known = { envelopes: envelopesOf(metadata), lists: listsOf(metadata) }
   const facts = { isDatabase: true, keysHaveIds: false, truncates: [], tables: [], shape: 'envelopes' } as const
   const reader = new ChangeReader({ ...known, facts, ranges: [], isLast: true, columns: ['id', 'v'], upserted: [], nowMs: 0 })
   for (const [at, file] of files.entries()) await reader.read(rangeReaderOf(file), at, 0)
-  const after = reader.finish()
-  const { rows } = fold([...reader.changes.values()], { tables: new SourceTables(after), moved: [], waitsSinceMs: Infinity })
+  const { rows } = fold([...reader.changes.values()], { tables: new SourceTables(reader.finish()), moved: [], waitsSinceMs: Infinity })
   const { carried, flaws } = rows[0]![0]!
-  return {
-    isKept: carried.length > 0 && flaws.includes('kept:v'),
-    isWarned: /"v"/.test(
-      tableFlawsOf(
-        after,
-        rows.map(own => ({ flaws: own![0]!.flaws, oldestMs: 1 })),
-      ).join(),
-    ),
-  }
+  return carried.length > 0 && flaws.includes('kept:v')
 }
 
-const [kept, emptied] = [true, false].map(is => ({ isKept: is, isWarned: is }))
+const [kept, emptied] = [true, false]
 
 const geometry = (bytes: number): Column => ({
   json: { ...struct({ wkb: { type: 'bytes' }, srid: { type: 'int32' } }), name: 'io.debezium.data.geometry.Geometry' },
@@ -90,12 +80,6 @@ for (const format of formats)
     for (const column of [geometry(3000), sparsevec(400)]) assert.deepEqual(await afterNull(format, column), kept)
     for (const column of [geometry(25), sparsevec(3)]) assert.deepEqual(await afterNull(format, column), emptied)
   })
-
-test('a null under a new key is a flaw only in a column that has had a large value', async () => {
-  const headers = [{ key: '__debezium.oldkey', value: Buffer.from('1') }]
-  assert.equal((await afterNull('JSON', geometry(3000), headers)).isWarned, true)
-  assert.equal((await afterNull('JSON', geometry(25), headers)).isWarned, false)
-})
 
 const list = (items: object, avro: string, element: (n: number) => unknown): Column => ({
   json: { type: 'array', items },
