@@ -49,7 +49,9 @@ async function placesOf(name: string, partitions = 1): Promise<string[]> {
   const placeOf = (row: Fields): string =>
     hasOffsets
       ? [row['partition'], row['offset']].join('@')
-      : places.get(identityOf(typeof row['document'] === 'string' ? (JSON.parse(row['document']) as Fields) : ((row['payload'] ?? row) as Fields)))!
+      : places.get(
+          identityOf(typeof row['document'] === 'string' ? (JSON.parse(row['document']) as Fields) : ((row['payload'] ?? row) as Fields)),
+        )!
   return rows.map(row => placeOf(Object.fromEntries(columns.map((column, at) => [column.name, row[at]])))).sort()
 }
 
