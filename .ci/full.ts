@@ -1,5 +1,4 @@
 /** What `.ci/run --all` adds before a release. test/ci/lists.test.ts checks that no test is forgotten. */
-import { releases } from '../test/releases/releases.ts'
 import { dataFolder } from '../test/support/outside-data.ts'
 import { only } from './choice.ts'
 import { search } from './search.ts'
@@ -101,14 +100,6 @@ export const full: readonly Suite[] = [
   },
 
   ...suitesOfFiles('postponed', postponed),
-  {
-    name: 'releases',
-    mode: 'queued',
-    stages: releases.slice(0, -1).map(({ commit }) => ({
-      ...stage(`release-${commit}`, `TEST_RELEASE=${commit} nice -n 19 ${tests(...matching('test/releases/*.slow.ts'))}`),
-      usesBundle: true,
-    })),
-  },
   {
     name: 'simulations',
     mode: 'queued',

@@ -34,6 +34,6 @@ node scripts/minio.ts --build-only
 # Stages that run at the same time share these.
 node --input-type=module --eval "
   import { mavenClassPath } from './bench/peers/maven-jars.ts'
-  import { folderOf, releases } from './test/releases/releases.ts'
-  releases.forEach(folderOf)
+  import { folderOf, lastRelease } from './test/releases/releases.ts'
+  folderOf(lastRelease)
   await mavenClassPath('test/living/spark/pom.xml', 'spark', console.log)"

@@ -1,31 +1,29 @@
-/** Runs the stages, and records their results. `.ci/run` has the arguments. The last line is `N passed, N failed`. */
+/** Runs the stages. `.ci/run` has the arguments. The last line is `N passed, N failed`. */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
-import { loadavg, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { lastRelease } from '../test/releases/releases.ts'
+import { releases } from '../test/releases/releases.ts'
 import { called, only } from './choice.ts'
 import { beforeRelease, full } from './full.ts'
-import { Tree } from './keys.ts'
 import { changedSince, quickSuites } from './quick.ts'
-import { RunRecord } from './record.ts'
-import { countsOf, reportOf } from './report.ts'
+import { ReleaseReport, cleanCommitOf } from './release-report.ts'
 import { runSuites } from './runner.ts'
 import type { Outcome } from './runner.ts'
 import { root } from './stage.ts'
-import type { Stage, Suite } from './stage.ts'
-import { flaky, hasPassed, statusOf } from './status.ts'
-import { install, recordedStages, usual } from './usual.ts'
+import type { Suite } from './stage.ts'
+import { countsOf, summaryOf } from './summary.ts'
+import { install, usual } from './usual.ts'
 
 const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
   options: {
     all: { type: 'boolean' },
-    cause: { type: 'string' },
     list: { type: 'boolean' },
     minutes: { type: 'string' },
     quick: { type: 'boolean' },
+    report: { type: 'boolean' },
     resume: { type: 'boolean' },
     seed: { type: 'string', default: '0' },
     since: { type: 'string', default: 'main' },
@@ -39,12 +37,9 @@ if (options.quick && (options.all || options.resume || names.length > 0)) refuse
 
 const seed = Number(options.seed)
 const suites = chosenSuites()
-const recorded = recordedStages(suites)
-const record = new RunRecord(root)
-const tree = new Tree(root)
+const report = new ReleaseReport(root)
 
 if (options.list) for (const { name, stages } of suites) for (const stage of stages) console.log(`${name.padEnd(13)}${stage.name}`)
-else if (options.cause !== undefined) nameCause(options.cause)
 else if (options.status) printStatus()
 else await run()
 
@@ -66,45 +61,39 @@ function refuse(message: string): never {
   process.exit(2)
 }
 
-function nameCause(cause: string): void {
-  const [stage, ...others] = recorded
-  if (stage === undefined || others.length > 0 || cause.trim() === '') refuse('--cause needs a text, and the name of one stage')
-  if (record.entries().get(stage.name)?.flakyOn === undefined) refuse(`${stage.name} is not recorded as flaky`)
-  record.nameCause(stage.name, cause)
+function printStatus(): void {
+  const lacking = [...report.lacking(suites).values()]
+  console.log(lacking.length > 0 ? lacking.join('\n') : `${report.file} lacks none of these stages.`)
+  process.exitCode = lacking.length > 0 ? 1 : 0
 }
 
-function printStatus(): void {
-  const lines = statusOf(record.entries(), recorded, stage => tree.keyOf(stage, seed))
-  console.log(lines.length > 0 ? lines.join('\n') : `All ${recorded.length} stages have passed on the code of ${tree.commit}.`)
-  process.exitCode = lines.length > 0 ? 1 : 0
+/** Returns what adds an outcome to the report. Once a release candidate has one, it also gets the failures of runs without `--report`. */
+function reporter(): (outcome: Outcome) => void {
+  const isAsked = options.report === true || options.resume === true
+  const isReleased = releases.some(({ name }) => name === report.version)
+  if (isAsked && isReleased) refuse(`${report.version} is released, so its report is closed: raise the version first`)
+  const commit = isAsked || (report.exists && !isReleased) ? cleanCommitOf(root) : undefined
+  if (isAsked && commit === undefined) refuse('a report names the commit of each result: commit your changes first')
+  return ({ stage, result, log }) => {
+    if (commit === undefined || stage === install || log === undefined) return
+    if (result === 'failed' || (result === 'passed' && isAsked)) report.add({ stage: stage.name, commit, seed, result })
+  }
 }
 
 async function run(): Promise<void> {
+  const onEnd = reporter()
+  const lacking = options.resume ? report.lacking(suites) : undefined
   const logs = mkdtempSync(join(tmpdir(), 'bayou-ci-'))
-  const isRecording = options.all === true || options.resume === true
-  if (isRecording) record.keepOnly(new Set(recordedStages([...usual, ...full]).map(({ name }) => name)))
-  const keys = new Map(isRecording ? recorded.map(stage => [stage, tree.keyOf(stage, seed)]) : [])
-  const earlier = options.resume ? record.entries() : undefined
-  const isProved = (stage: Stage): boolean => hasPassed(earlier?.get(stage.name), keys.get(stage))
-  const onEnd = ({ stage, result, seconds, cpuSeconds, log }: Outcome): void => {
-    const key = keys.get(stage)
-    if (key === undefined || log === undefined || (result !== 'passed' && result !== 'failed')) return
-    if (new Tree(root).keyOf(stage, seed) !== key) return console.log(`${stage.name} is not recorded: files have changed during the run`)
-    const at = new Date().toISOString().replace(/\.\d+/, '')
-    const costs = { seconds: Math.round(seconds), cpuSeconds: Math.round(cpuSeconds), load: Number(loadavg()[0]!.toFixed(1)) }
-    record.add({ stage: stage.name, result, key, commit: tree.commit, seed, at, ...costs })
-  }
-  if (options.resume) console.log(`${recorded.filter(isProved).length} of ${recorded.length} stages have already passed on this code.`)
   console.log(`The output of each stage is in ${logs}.`)
-  const outcomes = await runSuites(options.resume ? only(suites, stage => !isProved(stage)) : suites, {
+  const outcomes = await runSuites(lacking ? only(suites, stage => stage === install || lacking.has(stage)) : suites, {
     logs,
-    variables: { FRESH_SEED: String(seed), FUZZ_SEED: String(seed + 1), TEST_RELEASE: lastRelease.commit },
+    variables: { FRESH_SEED: String(seed), FUZZ_SEED: String(seed + 1) },
     isWithoutData: options['without-data'],
     isOver: () => process.uptime() > 60 * Number(options.minutes ?? Infinity),
     print: console.log,
     onEnd,
   })
-  console.log([reportOf(outcomes), ...(isRecording ? flaky(record.entries(), recorded) : [])].join('\n'))
+  console.log(summaryOf(outcomes))
   console.log(`\nThe run took ${Math.round(process.uptime() / 60)} min, with the seed ${seed}.\n${countsOf(outcomes)}`)
   process.exitCode = outcomes.some(({ result }) => result === 'failed' || result === 'left') ? 1 : 0
 }

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { keptSeeds } from './search.ts'
 import { failover, gate, matching, queuedFile, reference, root, stage, tests } from './stage.ts'
-import type { Stage, Suite } from './stage.ts'
+import type { Suite } from './stage.ts'
 
 /** The slow files that do not fit into the hour, and run only with `--all`. None tests the log, the cluster, groups or transactions. */
 export const postponed: readonly string[] = [
@@ -58,11 +58,6 @@ export function suitesOfFiles(name: string, some: readonly string[]): Suite[] {
 
 /** Precedes all others, also those that are asked for by name. */
 export const install = gate('install', '.ci/install.sh')
-
-/** `install` is about the machine, not the code, so no record stands in for it. */
-export function recordedStages(suites: readonly Suite[]): Stage[] {
-  return suites.flatMap(({ stages }) => stages).filter(stage => stage !== install)
-}
 
 /** They take a minute or two, and a failure of one ends the run. */
 export const code: Suite = {

@@ -3,10 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeRelease } from '../../.ci/full.ts'
-import { Tree } from '../../.ci/keys.ts'
-import { RunRecord } from '../../.ci/record.ts'
-import { statusOf } from '../../.ci/status.ts'
-import { recordedStages } from '../../.ci/usual.ts'
+import { ReleaseReport } from '../../.ci/release-report.ts'
 
 const LINES_SHOWN = 10
 
@@ -21,11 +18,10 @@ export function problemsOf(root: string): string[] {
 }
 
 function testProblems(root: string): string[] {
-  const tree = new Tree(root)
-  const status = statusOf(new RunRecord(root).entries(), recordedStages(beforeRelease), stage => tree.keyOf(stage, 0))
+  const status = [...new ReleaseReport(root).lacking(beforeRelease).values()]
   if (status.length === 0) return []
   const shown = [...status.slice(0, LINES_SHOWN), ...(status.length > LINES_SHOWN ? [`and ${status.length - LINES_SHOWN} more`] : [])]
-  return [`Not all stages of CI have passed on this code. Run .ci/run --all --resume, and commit its results:\n${shown.join('\n')}`]
+  return [`Not all stages of CI have passed. Run .ci/run --all --resume, and commit the report:\n${shown.join('\n')}`]
 }
 
 function gitProblems(root: string, version: string): string[] {

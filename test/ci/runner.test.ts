@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { countsOf, reportOf } from '../../.ci/report.ts'
 import { runSuites } from '../../.ci/runner.ts'
 import { gate, stage } from '../../.ci/stage.ts'
+import { countsOf, summaryOf } from '../../.ci/summary.ts'
 
 const suite = (mode, ...stages) => ({ name: mode, mode, stages, isAsNewcomer: true })
 const skip = process.platform !== 'linux' && 'CI needs Linux'
@@ -25,17 +25,17 @@ async function runWith(options, suites) {
 test('a failure stops no other stage', { skip }, async () => {
   const outcomes = await run(suite('alone', stage('test/broken', 'echo because; false; echo unreached'), stage('next', 'true')))
   assert.equal(countsOf(outcomes), '1 passed, 1 failed')
-  const report = reportOf(outcomes)
-  assert.match(report, /why test\/broken failed\nbecause\n\n/)
-  assert.match(report, /\d+ s +\d+ s +failed +alone +test\/broken/)
+  const summary = summaryOf(outcomes)
+  assert.match(summary, /why test\/broken failed\nbecause\n\n/)
+  assert.match(summary, /\d+ s +\d+ s +failed +alone +test\/broken/)
 })
 
 test('a stage without its data fails, or is named as not run if that was asked for', { skip }, async () => {
   const suites = [suite('shared', { ...stage('lacking', 'true'), data: '/no/such' }, { ...stage('supplied', 'true'), data: tmpdir() })]
   const [usual, without] = [await runWith({}, suites), await runWith({ isWithoutData: true }, suites)]
   assert.deepEqual([usual, without].map(countsOf), ['1 passed, 1 failed', '1 passed, 0 failed, 1 skipped'])
-  assert.match(reportOf(usual), /why lacking failed\n\/no\/such is missing: set BAYOU_TEST_DATA/)
-  assert.match(reportOf(without), /^not run: lacking needs the data in \/no\/such$/m)
+  assert.match(summaryOf(usual), /why lacking failed\n\/no\/such is missing: set BAYOU_TEST_DATA/)
+  assert.match(summaryOf(without), /^not run: lacking needs the data in \/no\/such$/m)
 })
 
 test('the stages of a queued suite run beside each other, and those of a shared one in turn', { skip }, async () => {
@@ -45,14 +45,14 @@ test('the stages of a queued suite run beside each other, and those of a shared 
     suite('shared', stage('first', 'sleep 0.2; touch "$LOGS/first.ended"'), stage('second', 'test -e "$LOGS/first.ended"')),
     suite('queued', meet('a', 'b'), meet('b', 'a')),
   )
-  assert.equal(countsOf(outcomes), '4 passed, 0 failed', reportOf(outcomes))
+  assert.equal(countsOf(outcomes), '4 passed, 0 failed', summaryOf(outcomes))
 })
 
-test('the report has the CPU time of child processes, the costliest stage last', { skip }, async () => {
+test('the summary has the CPU time of child processes, the costliest stage last', { skip }, async () => {
   const spin = `${process.execPath} -e 'while (process.cpuUsage().user < 300_000);'`
   const outcomes = await run(suite('alone', stage('busy', spin), stage('idle', 'sleep 0.3')))
   assert.ok(outcomes[0].cpuSeconds >= 0.29, String(outcomes[0].cpuSeconds))
-  assert.match(reportOf(outcomes), /idle\n.*busy$/)
+  assert.match(summaryOf(outcomes), /idle\n.*busy$/)
 })
 
 test('no stage starts after a gate has failed, or when the time is over', { skip }, async () => {
@@ -60,7 +60,7 @@ test('no stage starts after a gate has failed, or when the time is over', { skip
   assert.equal(countsOf(await run(slow, suite('first', gate('lint', 'true')))), '2 passed, 0 failed')
   const gated = await run(slow, suite('first', gate('lint', 'false')))
   assert.equal(countsOf(gated), '0 passed, 1 failed, 1 skipped')
-  assert.match(reportOf(gated), /^1 stages were not started/m)
+  assert.match(summaryOf(gated), /^1 stages were not started/m)
   const ended = []
   const options = { isOver: () => ended.length > 0, onEnd: ({ stage, result }) => ended.push(`${stage.name} ${result}`) }
   await runWith(options, [slow, suite('alone', stage('early', 'true'))])

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFil
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import duckdb from '@duckdb/node-api'
-import { RunRecord } from '../../.ci/record.ts'
+import { ReleaseReport } from '../../.ci/release-report.ts'
 import { nodePackages } from '../../lib/own-node.js'
 import { problemsOf } from '../../scripts/release/checks.ts'
 import { withRuntimes } from '../../scripts/release/materials.ts'
@@ -78,23 +78,19 @@ test('versions that differ are refused, and so is a changelog without a date', a
   }
 })
 
-test('a stage that has failed, is flaky or has not run on this code is refused', async () => {
+test('a stage that has failed is refused, and so is a change after the usual list', async () => {
   const cwd = await clone('stages')
-  const record = new RunRecord(cwd)
+  const report = new ReleaseReport(cwd)
   const commit = async () => (await git(cwd, 'commit', '--all', '--message=change'), git(cwd, 'tag', '--force', tag))
-  const passed = { ...record.entries().get('chaos')!, commit: 'abc' }
-  record.add({ ...passed, result: 'failed' })
+  report.add({ stage: 'chaos', commit: 'abc', seed: 0, result: 'failed' })
   await commit()
-  assertRefused(cwd, /--all --resume, and commit its results:\nfailed: chaos .*\nflaky: chaos [^\n]*$/)
-  record.add(passed)
-  await commit()
-  assertRefused(cwd, /results:\nflaky: chaos [^\n]*$/)
-  record.nameCause('chaos', 'the disk was full')
+  assertRefused(cwd, /--all --resume, and commit the report:\nfailed: chaos \(on abc\)$/)
+  report.add({ stage: 'chaos', commit: 'abc', seed: 0, result: 'passed' })
   await commit()
   assert.deepEqual(problemsOf(cwd), [])
   edit(join(cwd, 'helm/bayou/values.yaml'), /$/, '# More.\n')
   await commit()
-  assertRefused(cwd, /results:\n(not run: .*\n){10}and \d{3} more$/)
+  assertRefused(cwd, /report:\n(not run on this code: .*\n){10}and \d{3} more$/)
 })
 
 test('the command names all problems at once, and a step that fails leaves the last release as it was', async () => {

@@ -11,9 +11,7 @@ import { tableFromIPC } from 'apache-arrow'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 import { readParquet } from 'parquet-wasm/node'
 import { beforeRelease } from '../../.ci/full.ts'
-import { Tree } from '../../.ci/keys.ts'
-import { recordFile } from '../../.ci/record.ts'
-import { recordedStages } from '../../.ci/usual.ts'
+import { ReleaseReport, cleanCommitOf } from '../../.ci/release-report.ts'
 import { root } from '../support/source-scan.ts'
 
 export const run = promisify(execFile)
@@ -53,14 +51,14 @@ export async function commitAll(cwd: string): Promise<void> {
   await git(cwd, 'commit', '--quiet', '--message=sources')
 }
 
-/** Commits a record in which all stages have passed. The real one cannot serve, since the stage that builds a release is among them. */
+/** Commits the changes, and then a report in which all stages have passed. The real one cannot serve, since the stage that builds a release is among them. */
 export async function commitAsTested(cwd: string): Promise<void> {
-  const tree = new Tree(cwd)
-  const results = recordedStages(beforeRelease).map(stage => ({ stage: stage.name, result: 'passed', key: tree.keyOf(stage, 0) }))
-  mkdirSync(join(cwd, '.ci'), { recursive: true })
-  writeFileSync(join(cwd, recordFile), results.map(result => `${JSON.stringify(result)}\n`).join(''))
   await git(cwd, 'add', '.')
-  await git(cwd, 'commit', '--quiet', '--allow-empty', '--message=tested')
+  await git(cwd, 'commit', '--quiet', '--allow-empty', '--message=candidate')
+  const [report, commit] = [new ReleaseReport(cwd), cleanCommitOf(cwd)!]
+  for (const { name } of beforeRelease.flatMap(({ stages }) => stages)) report.add({ stage: name, commit, seed: 0, result: 'passed' })
+  await git(cwd, 'add', '.')
+  await git(cwd, 'commit', '--quiet', '--message=tested')
 }
 
 /** Makes a repository of the sources, as it is for a release: the changelog has a date, all stages have passed, and the commit has its tag. */

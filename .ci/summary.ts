@@ -8,7 +8,7 @@ function rowOf({ suite, stage, cpuSeconds, seconds, result }: Outcome): string {
   return `${column(cpuSeconds)}${column(seconds)}  ${result.padEnd(9)}${suite.name.padEnd(13)}${stage.name}`
 }
 
-export function reportOf(outcomes: readonly Outcome[]): string {
+export function summaryOf(outcomes: readonly Outcome[]): string {
   const left = having(outcomes, 'left').length
   return [
     '\n CPU time     took  result   suite        stage',
@@ -20,7 +20,7 @@ export function reportOf(outcomes: readonly Outcome[]): string {
     ...outcomes.flatMap(({ output }) => output.match(/^\S+: flaky: .*/gm) ?? []),
     ...having(outcomes, 'skipped').map(({ stage }) => `not run: ${stage.name} needs the data in ${stage.data}`),
     ...having(outcomes, 'failed').map(({ stage }) => `failed: ${stage.name}`),
-    ...(left > 0 ? [`${left} stages were not started. A run with --resume continues where a recorded run has stopped.`] : []),
+    ...(left > 0 ? [`${left} stages were not started. A run with --resume continues where a run with --report has stopped.`] : []),
   ].join('\n')
 }
 
