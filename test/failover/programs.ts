@@ -42,6 +42,8 @@ const GIVEN_UP = `(timed out|not the correct coordinator|coordinator is not avai
 const JOINS_AGAIN = /unable to join group session: UNKNOWN_MEMBER_ID/
 /** franz-go gives a transaction up if it picks a broker that refuses connections twice in a row (docs/CLIENTS.md). */
 const PICKS_THE_DEAD = /^copier .*unable to dial: .*connection refused/
+/** librdkafka fails a transaction whose offsets wait for a broker that then leaves the metadata (docs/CLIENTS.md). */
+const LOSES_COORDINATOR = /^copier .*_DESTROY_BROKER.*Failed to commit offsets to transaction/
 
 export const clients: readonly Client[] = [
   {
@@ -66,7 +68,7 @@ export const clients: readonly Client[] = [
     workload: name => new Calls(name),
   },
   { name: 'java', build: java },
-  { name: 'librdkafka', build: () => python('clients/with_librdkafka.py') },
+  { name: 'librdkafka', build: () => python('clients/with_librdkafka.py'), unhandled: { fence: LOSES_COORDINATOR } },
   { name: 'franz-go', build: go, unhandled: { 'first-join': JOINS_AGAIN, 'dead-listed': PICKS_THE_DEAD }, waitsFor: ['coordinator'] },
 ]
 

@@ -7,7 +7,7 @@ import threading
 import time
 from contextlib import closing
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 brokers, name, zone = sys.argv[1:]
 INPUT, OUTPUTS = f"{name}-in", [f"{name}-a", f"{name}-b"]
@@ -55,6 +55,21 @@ def poll(consumer):
     return messages
 
 
+def send_offsets(producer, consumer, offsets):
+    """Returns False if the transaction must be aborted, because the group's coordinator has left the cluster without a response.
+
+    The consumer is kept. Its leave would go to that broker too, so a new one would wait for the session timeout of the old member.
+    """
+    try:
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
+        return True
+    except KafkaException as error:
+        if error.args[0].code() != KafkaError._DESTROY_BROKER or not error.args[0].txn_requires_abort():
+            raise
+        say("error copier", error)
+        return False
+
+
 def transact(producer, consumer, messages):
     """Returns whether it has committed."""
     transaction = next(transactions)
@@ -63,10 +78,10 @@ def transact(producer, consumer, messages):
     for topic, message in itertools.product(OUTPUTS, messages):
         producer.produce(topic, f"{transaction}:{message.value().decode()}", partition=message.partition())
     offsets = {message.partition(): message.offset() + 1 for message in messages}
-    producer.send_offsets_to_transaction([TopicPartition(INPUT, *place) for place in offsets.items()], consumer.consumer_group_metadata())
+    has_offsets = send_offsets(producer, consumer, [TopicPartition(INPUT, *place) for place in offsets.items()])
     producer.flush()
     time.sleep(0.2)
-    if transaction % 5 == 0:
+    if transaction % 5 == 0 or not has_offsets:
         producer.abort_transaction()
         say("aborted", transaction)
         return False
@@ -85,8 +100,8 @@ def copy():
         consumer.subscribe([INPUT])
         while True:
             messages = poll(consumer)
-            if messages and not transact(producer, consumer, messages):
-                transact(producer, consumer, messages)
+            while messages and not transact(producer, consumer, messages):
+                pass
 
 
 def read():
