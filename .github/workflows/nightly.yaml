@@ -41,7 +41,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # Earlier releases are unpacked from the history.
+          # The previous release is unpacked from the history.
           fetch-depth: 0
           persist-credentials: false
       - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"

@@ -60,11 +60,6 @@ export async function caughtUp(api: Api, topic: string) {
   return status
 }
 
-/** Waits until a broker of an earlier release says that it does not run the plan of a topic. */
-export async function awaitsNewerRelease(api: Api, topic: string): Promise<void> {
-  await statusWhen(api, topic, ({ problem }) => /a newer release has compiled its query/.test(problem))
-}
-
 export async function stopped(api: Api, topic: string, reason: RegExp): Promise<void> {
   assert.match((await statusWhen(api, topic, ({ state }) => state === 'stopped')).problem, reason)
 }

@@ -10,7 +10,7 @@ import { findMinio, startMinio } from '../../scripts/minio.ts'
 import { Reader } from '../guides/reader.ts'
 import { assertRestartSkipsNothing } from '../guides/restarted-consumer.ts'
 import { startTlsProxy, useTrial } from '../guides/walks/minio.ts'
-import { folderOf, releases } from '../releases/releases.ts'
+import { folderOf, lastRelease } from '../releases/releases.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { root } from '../support/source-scan.ts'
 import { unless } from '../support/tools.ts'
@@ -27,7 +27,7 @@ const skip = noHelm || noKubernetes || unless(findMinio() !== null, 'MinIO is no
 describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () => {
   const work = mkdtempSync(join(tmpdir(), 'bayou-kubernetes-'))
   const network = `127.${randomInt(1, 255)}`
-  const formerChart = (): string => join(folderOf(releases.find(({ commit }) => commit === 'c22eb015')), 'helm', 'bayou')
+  const formerChart = (): string => join(folderOf(lastRelease), 'helm', 'bayou')
   let networks = 0
   let plane: ControlPlane
   before(async () => void (plane = await startControlPlane(work)))
@@ -153,7 +153,7 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     const at = (endpoint: string): Values => ({ 'store.url': 's3://lake', 'store.endpoint': endpoint })
     await helm('install', at('http://one.test'))
     await setReady(t, 0, 1)
-    const upgrade = (values: Values) => helm('upgrade', values, chart, '--reuse-values', '--dry-run=server')
+    const upgrade = (values: Values) => helm('upgrade', values, chart, '--reset-then-reuse-values', '--dry-run=server')
     await assert.rejects(upgrade(at('')), { stderr: /endpoint of running brokers from http:..one.test to default.*sameStoreAt=default/ })
     const confirmed = { 'store.sameStoreAt': 'https://one.test' }
     const variable = { 'extraEnv[0].name': 'AWS_ENDPOINT_URL_S3', 'extraEnv[0].value': 'http://two.test' }
@@ -215,15 +215,15 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     await plane.kubectl('wait', '--for=condition=Established', 'crd/servicemonitors.monitoring.coreos.com')
     const { helm } = await releaseIn('scraped')
     const locked = { 'serviceMonitor.enabled': true, 'config.http\\.auth': 'basic' }
-    await helm('install', locked, formerChart())
+    await helm('install', { ...locked, 'serviceMonitor.addsCredentialsElsewhere': true })
     assert.match((await helm('upgrade', locked)).stdout, /Prometheus gets status 401/)
     await helm('upgrade', { 'serviceMonitor.enabled': true })
     await assert.rejects(helm('upgrade', locked), { stderr: /Prometheus gets status 401/ })
   })
 
-  test('a release of 0.4.0 keeps its ordered pods, until its StatefulSet is made anew', async () => {
+  test('a release keeps its ordered pods, until its StatefulSet is made anew', async () => {
     const { helm, policy } = await releaseIn('earlier')
-    await helm('install', {}, join(folderOf(releases.find(({ commit }) => commit === 'c1908370')), 'helm', 'bayou'))
+    await helm('install', { podManagementPolicy: 'OrderedReady' }, formerChart())
     await helm('upgrade', { replicas: 1 })
     assert.equal(await policy(), 'OrderedReady')
     await plane.kubectl('-n', 'earlier', 'delete', 'statefulset', 'events-bayou', '--cascade=orphan')

@@ -1,6 +1,6 @@
 """Prints the rows of a topic as PyIceberg and DuckDB read them through the catalog, and as a Delta reader does.
 
-read_iceberg.py CATALOG_URI USER PASSWORD, then one JSON command per line of input: {"topic", "location", "where"?}.
+read_iceberg.py CATALOG_URI [USER PASSWORD], then one JSON command per line of input: {"topic", "location", "where"?}.
 With "namespace" in place of "location", only the catalog is read. If it refuses PyIceberg, the message stands in place of the rows.
 """
 import decimal
@@ -18,15 +18,17 @@ from pyiceberg.catalog.rest import RestCatalog
 from pyiceberg.exceptions import BadRequestError
 from read_delta import duckdb_connection
 
-uri, user, password = sys.argv[1:]
+uri, *login = sys.argv[1:]
 s3 = {"s3.endpoint": os.environ["AWS_ENDPOINT_URL"], "s3.region": "us-east-1"} if "AWS_ENDPOINT_URL" in os.environ else {}
-catalog = RestCatalog("bayou", uri=uri, credential=f"{user}:{password}", **{"oauth2-server-uri": f"{uri}/v1/oauth/tokens"}, **s3)
+oauth = {"credential": ":".join(login), "oauth2-server-uri": f"{uri}/v1/oauth/tokens"} if login else {}
+catalog = RestCatalog("bayou", uri=uri, **oauth, **s3)
 con = duckdb_connection()
 site = Path(duckdb.__file__).parent.parent
 for name in ("avro", "iceberg"):
     con.execute(f"LOAD '{glob.glob(f'{site}/duckdb_extension_{name}/**/{name}.duckdb_extension', recursive=True)[0]}'")
 con.execute("SET autoinstall_known_extensions = false")
-con.execute(f"ATTACH '' AS bayou (TYPE iceberg, ENDPOINT '{uri}', CLIENT_ID '{user}', CLIENT_SECRET '{password}', ACCESS_DELEGATION_MODE 'none')")
+access = "CLIENT_ID '{}', CLIENT_SECRET '{}'".format(*login) if login else "AUTHORIZATION_TYPE 'none'"
+con.execute(f"ATTACH '' AS bayou (TYPE iceberg, ENDPOINT '{uri}', {access}, ACCESS_DELEGATION_MODE 'none')")
 
 
 def text(value):

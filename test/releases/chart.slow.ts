@@ -1,4 +1,4 @@
-/** The values of each release's chart still render, also with `helm upgrade --reuse-values`. */
+/** The values of the previous release's chart still render, also with `helm upgrade --reuse-values`. */
 import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { parse, stringify } from 'yaml'
 import { chart, noHelm, render, renderChart } from '../helm/rendered.ts'
-import { folderOf, testedReleases } from './releases.ts'
+import { folderOf, lastRelease } from './releases.ts'
 
 type Values = Record<string, unknown>
 const valuesOf = (path: string): Values => parse(readFileSync(path, 'utf8')) as Values
@@ -19,28 +19,26 @@ function merged(base: Values, over: Values): Values {
   return values
 }
 
-for (const release of testedReleases) {
-  describe(`the chart values of ${release.commit}`, { skip: noHelm, concurrency: 2 }, () => {
-    const folder = join(folderOf(release), 'test', 'helm', 'values')
-    for (const file of readdirSync(folder)) {
-      test(file, async t => {
-        const work = mkdtempSync(join(tmpdir(), 'bayou-chart-'))
-        t.after(() => rmSync(work, { recursive: true }))
-        const defaults = join(folderOf(release), 'helm', 'bayou', 'values.yaml')
-        // These values have a load balancer without authentication, which needs the upgrade step of 0.11.0.
-        const given = valuesOf(join(folder, file))
-        const isOpen = file === 'autoscaled.yaml' && !JSON.stringify(given).includes('loadBalancerSourceRanges')
-        if (isOpen) await assert.rejects(render(join(folder, file)), /Set external\.loadBalancerSourceRanges/)
-        const step = isOpen ? ['external.loadBalancerSourceRanges={0.0.0.0/0}'] : []
-        assert.ok((await render(join(folder, file), ...step)).config.store !== '')
+describe(`the chart values of ${lastRelease.name}`, { skip: noHelm, concurrency: 2 }, () => {
+  const folder = join(folderOf(lastRelease), 'test', 'helm', 'values')
+  for (const file of readdirSync(folder)) {
+    test(file, async t => {
+      const work = mkdtempSync(join(tmpdir(), 'bayou-chart-'))
+      t.after(() => rmSync(work, { recursive: true }))
+      const defaults = join(folderOf(lastRelease), 'helm', 'bayou', 'values.yaml')
+      // These values have a load balancer without authentication, which needs the upgrade step of 0.11.0.
+      const given = valuesOf(join(folder, file))
+      const isOpen = file === 'autoscaled.yaml' && !JSON.stringify(given).includes('loadBalancerSourceRanges')
+      if (isOpen) await assert.rejects(render(join(folder, file)), /Set external\.loadBalancerSourceRanges/)
+      const step = isOpen ? ['external.loadBalancerSourceRanges={0.0.0.0/0}'] : []
+      assert.ok((await render(join(folder, file), ...step)).config.store !== '')
 
-        // --reuse-values renders the new templates with the values.yaml of the old chart.
-        cpSync(chart, join(work, 'chart'), { recursive: true })
-        cpSync(defaults, join(work, 'chart', 'values.yaml'))
-        const reused = await renderChart(join(work, 'chart'), join(folder, file), ...step)
-        writeFileSync(join(work, 'all.yaml'), stringify(merged(valuesOf(defaults), given)))
-        assert.deepEqual(reused.manifests, (await render(join(work, 'all.yaml'), ...step)).manifests)
-      })
-    }
-  })
-}
+      // --reuse-values renders the new templates with the values.yaml of the old chart.
+      cpSync(chart, join(work, 'chart'), { recursive: true })
+      cpSync(defaults, join(work, 'chart', 'values.yaml'))
+      const reused = await renderChart(join(work, 'chart'), join(folder, file), ...step)
+      writeFileSync(join(work, 'all.yaml'), stringify(merged(valuesOf(defaults), given)))
+      assert.deepEqual(reused.manifests, (await render(join(work, 'all.yaml'), ...step)).manifests)
+    })
+  }
+})

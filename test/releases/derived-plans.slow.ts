@@ -4,14 +4,13 @@ import { test } from 'node:test'
 import { apiAt } from '../admin/support.ts'
 import { caughtUp, consumed, create, send } from '../derive/support.ts'
 import { freshStore, removeStore, startTestBroker } from '../support/broker.ts'
-import { lastRelease, onlyFor, programOf } from './releases.ts'
+import { lastRelease, programOf } from './releases.ts'
 
 const args = ['--offsets-topic-num-partitions=2', '--sql-timeout-ms=150000']
 const schema = 'syntax = "proto3"; message M { int32 id = 1; M child = 2; repeated Item items = 3; } message Item { repeated int32 n = 1; }'
 const value = Buffer.from('000000000100 0801 12020802 1a030a0107'.replaceAll(' ', ''), 'hex')
 const child = { id: 2, child: null, items: [] }
 
-/** Release 0.9.0 stored the first three with one, two and three later forms. It has no right result for the last. */
 const queries = {
   'SELECT id + 1 AS next, child FROM t': { next: 2, child },
   "SELECT child ->> 'id' AS inner, item.n FROM t, unnest(items) u(item)": { inner: '2', n: [7] },
@@ -19,7 +18,7 @@ const queries = {
   'SELECT hex(child) AS bytes, child.id, child FROM t': { bytes: '0802', id: 2, child },
 }
 
-test('derived topics keep their rows through an upgrade and a rollback', onlyFor(lastRelease.commit), async t => {
+test('derived topics keep their rows through an upgrade and a rollback', async t => {
   const store = await freshStore()
   t.after(() => removeStore(store))
   const topics = new Map<string, object>()
@@ -30,7 +29,7 @@ test('derived topics keep their rows through an upgrade and a rollback', onlyFor
       const body = JSON.stringify({ schemaType: 'PROTOBUF', schema })
       await fetch(`${broker.http}/subjects/t-value/versions`, { method: 'POST', headers: { 'content-type': 'application/json' }, body })
       await (turn === 0 ? create(api, 't', [value]) : send(api, 't', [value]))
-      for (const [at, [sql, row]] of Object.entries(queries).slice(0, [3, 4, 0][turn]).entries()) {
+      for (const [at, [sql, row]] of (turn < 2 ? Object.entries(queries) : []).entries()) {
         await api.call('POST /derived-topics', { name: `derived_${turn}_${at}`, sql })
         topics.set(`derived_${turn}_${at}`, row)
       }

@@ -1,60 +1,50 @@
-/** Tables that an earlier release has typed by a setting keep their columns without it. */
+/** Tables that the previous release has typed by a setting keep their columns without it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
-import { programOf, releases, testedReleases } from './releases.ts'
+import { lastRelease, programOf } from './releases.ts'
 
-/** From 0.7.0 on, brokers name their settings, so a difference is reported. */
-const namingSettings = releases.slice(releases.findIndex(({ commit }) => commit === '993f0877'))
-
-for (const release of testedReleases.filter(({ format }) => format >= 4)) {
-  test(`a table that ${release.commit} has typed keeps its columns without the setting, and a rollback works`, async t => {
-    const store = await freshStore()
-    const brokers: TestBroker[] = []
-    t.after(async () => {
-      await Promise.all(brokers.map(broker => broker.kill()))
-      await removeStore(store)
-    })
-    const start = async (nodeId: number, isOld: boolean, ...own: string[]) => {
-      const args = [`--node-id=${nodeId}`, '--sql-timeout-ms=150000', '--auto-leader-rebalance-enable=false', ...own]
-      const old = { program: programOf(release), args: [...args, '--table-value-format=auto', '--log-retention-ms=-1'] }
-      brokers.push(await startTestBroker({ store, args, ...(isOld && old) }))
-      return { ...brokers.at(-1)!, api: httpClient({ url: brokers.at(-1)!.http }) }
-    }
-    const topic = 'payments'
-    const sumAfter = async ({ api }: Awaited<ReturnType<typeof start>>, amount: number) => {
-      await api.call('POST /topics/:topic/records', { topic, records: [{ value: JSON.stringify({ amount }) }] })
-      const { rows, warnings } = await api.call('POST /sql', { sql: `SELECT sum(amount) FROM ${topic}` })
-      return [Number(rows[0]![0]), ...warnings]
-    }
-    const old = await start(0, true)
-    await old.api.call('POST /topics', { name: topic, partitions: 1 })
-    assert.deepEqual(await sumAfter(old, 3.5), [3.5])
-
-    const isCompared = namingSettings.includes(release)
-    if (isCompared) await assert.rejects(start(1, false), /the broker ended with [12]/)
-    const fresh = await start(1, false, '--log-retention-ms=-1')
-    const { findings } = await fresh.api.call('GET /doctor', {})
-    assert.equal(
-      findings.some(({ id }) => id === 'cluster.settings'),
-      isCompared,
-    )
-    await old.stop()
-    await eventually('the format', async () =>
-      JSON.stringify(await fresh.api.call('GET /topics/:topic/table/preview', { topic })).includes('"format":"auto"'),
-    )
-    assert.deepEqual(await sumAfter(fresh, 10), [13.5])
-    const isLogged = (text: string): boolean => fresh.log.some(({ msg }) => String(msg).includes(text))
-    assert.equal(isLogged('disagree'), isCompared)
-    await fresh.stop()
-
-    const bare = await start(1, false)
-    const [summary] = (await bare.api.call('POST /topic-summaries', { topics: [topic] })).topics
-    assert.deepEqual(summary!.retention, { ms: null, bytes: null, isCompacted: false })
-    await bare.stop()
-
-    assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
+test(`a table that ${lastRelease.name} has typed keeps its columns without the setting, and a rollback works`, async t => {
+  const store = await freshStore()
+  const brokers: TestBroker[] = []
+  t.after(async () => {
+    await Promise.all(brokers.map(broker => broker.kill()))
+    await removeStore(store)
   })
-}
+  const start = async (nodeId: number, isOld: boolean, ...own: string[]) => {
+    const args = [`--node-id=${nodeId}`, '--sql-timeout-ms=150000', '--auto-leader-rebalance-enable=false', ...own]
+    const old = { program: programOf(lastRelease), args: [...args, '--table-value-format=auto', '--log-retention-ms=-1'] }
+    brokers.push(await startTestBroker({ store, args, ...(isOld && old) }))
+    return { ...brokers.at(-1)!, api: httpClient({ url: brokers.at(-1)!.http }) }
+  }
+  const topic = 'payments'
+  const sumAfter = async ({ api }: Awaited<ReturnType<typeof start>>, amount: number) => {
+    await api.call('POST /topics/:topic/records', { topic, records: [{ value: JSON.stringify({ amount }) }] })
+    const { rows, warnings } = await api.call('POST /sql', { sql: `SELECT sum(amount) FROM ${topic}` })
+    return [Number(rows[0]![0]), ...warnings]
+  }
+  const old = await start(0, true)
+  await old.api.call('POST /topics', { name: topic, partitions: 1 })
+  assert.deepEqual(await sumAfter(old, 3.5), [3.5])
+
+  await assert.rejects(start(1, false), /the broker ended with [12]/)
+  const fresh = await start(1, false, '--log-retention-ms=-1')
+  const { findings } = await fresh.api.call('GET /doctor', {})
+  assert.ok(findings.some(({ id }) => id === 'cluster.settings'))
+  await old.stop()
+  await eventually('the format', async () =>
+    JSON.stringify(await fresh.api.call('GET /topics/:topic/table/preview', { topic })).includes('"format":"auto"'),
+  )
+  assert.deepEqual(await sumAfter(fresh, 10), [13.5])
+  assert.ok(fresh.log.some(({ msg }) => String(msg).includes('disagree')))
+  await fresh.stop()
+
+  const bare = await start(1, false)
+  const [summary] = (await bare.api.call('POST /topic-summaries', { topics: [topic] })).topics
+  assert.deepEqual(summary!.retention, { ms: null, bytes: null, isCompacted: false })
+  await bare.stop()
+
+  assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
+})

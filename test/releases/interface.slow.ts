@@ -1,4 +1,4 @@
-/** Commands, flags, settings, routes and metrics of each release still work. The release itself says what it had. */
+/** Commands, flags, settings, routes and metrics of the previous release still work. The release itself says what it had. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { eventually, removeStore, startTestBroker } from '../support/broker.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { removedNames } from '../support/removed-names.ts'
 import { root } from '../support/source-scan.ts'
-import { folderOf, onlyFor, programOf, testedReleases } from './releases.ts'
+import { folderOf, lastRelease, programOf } from './releases.ts'
 
 const run = promisify(execFile)
 const current = join(root, 'bin', 'bayou.js')
@@ -98,65 +98,60 @@ function fieldsOf(node: unknown, path: string): string[] {
   ]
 }
 
-/** The minimum and maximum of an integer setting. Releases up to 0.9.0 write "from 1" for ">= 1". */
+/** The minimum and maximum of an integer setting. */
 function boundsOf(allowed: string): string[] {
   return /^an integer (?:from|>=) (-?\d+)(?: to (\d+))?$/.exec(allowed)?.slice(1) ?? []
 }
 
-let currentFlags: Promise<string[]> | undefined
-
-for (const release of testedReleases) {
-  describe(`what ${release.commit} offered`, () => {
-    test('each setting takes its default and its bounds; the changelog lists the defaults that differ', async () => {
-      const now = new Map((await settingsOf(current)).map(setting => [setting.name, setting]))
-      const page = readFileSync(join(root, 'CHANGELOG.md'), 'utf8')
-      for (const old of await settingsOf(programOf(release))) {
-        if (removedNames.has(old.name) && page.includes(`\`${old.name}\``)) continue
-        const setting = now.get(old.name)
-        assert.ok(setting !== undefined, `${old.name} is gone`)
-        if (setting.default !== old.default)
-          assert.ok(page.includes(`| \`${old.name}\` | \`${old.default}\` | \`${setting.default}\` |`), old.name)
-        const bounds = boundsOf(old.allowed)
-        const hasSameBounds = bounds.join() === boundsOf(setting.allowed).join()
-        const values = [...(setting.default === old.default ? [] : [old.default]), ...(hasSameBounds ? [] : bounds)]
-        for (const value of values.filter(Boolean)) loadConfig({ flags: { [flagOf(old.name)]: value }, environment: {} })
-      }
-    })
-
-    test('each command has its flags', async () => {
-      const flags = new Set(await (currentFlags ??= flagsOf(root)))
-      const settings = new Set([...(await settingsOf(current)).map(({ name }) => name), ...removedNames].map(flagOf))
-      const old = await flagsOf(folderOf(release))
-      assert.ok(old.includes('serve --store'))
-      assert.deepEqual(
-        old.filter(flag => !flags.has(flag) && !settings.has(flag.split(' ').at(-1)!)),
-        [],
-      )
-    })
-
-    test('routes have their fields, and metrics their types and labels', async t => {
-      const routes = ['/health/live', '/health/ready', '/v1/topics', '/v1/topics/orders']
-      if (release.format >= 2) routes.push('/v1/topics/orders/versions/latest')
-      if (release.format >= 3) routes.push('/subjects', '/config', '/iceberg/v1/config', '/iceberg/v1/namespaces/topics/tables')
-      const [old, now] = await Promise.all([shownBy(t, programOf(release), routes), shownBy(t, current, routes)])
-      assert.ok(old.size > 50)
-      assert.deepEqual(
-        [...old.difference(now)].filter(shown => !removedNames.has(shown.split(' ')[2]!)),
-        [],
-      )
-    })
-
-    if (release.format >= 3) {
-      test('the HTTP API has its operations, parameters and fields', async t => {
-        const [old, now] = await Promise.all([operationsOf(t, programOf(release)), operationsOf(t, current)])
-        assert.ok(old.size > 300)
-        assert.deepEqual([...old.difference(now)], [])
-      })
+describe(`what ${lastRelease.name} offered`, () => {
+  test('each setting takes its default and its bounds; the changelog lists the defaults that differ', async () => {
+    const now = new Map((await settingsOf(current)).map(setting => [setting.name, setting]))
+    const page = readFileSync(join(root, 'CHANGELOG.md'), 'utf8')
+    for (const old of await settingsOf(programOf(lastRelease))) {
+      if (removedNames.has(old.name) && page.includes(`\`${old.name}\``)) continue
+      const setting = now.get(old.name)
+      assert.ok(setting !== undefined, `${old.name} is gone`)
+      if (setting.default !== old.default)
+        assert.ok(page.includes(`| \`${old.name}\` | \`${old.default}\` | \`${setting.default}\` |`), old.name)
+      const bounds = boundsOf(old.allowed)
+      const hasSameBounds = bounds.join() === boundsOf(setting.allowed).join()
+      const values = [...(setting.default === old.default ? [] : [old.default]), ...(hasSameBounds ? [] : bounds)]
+      for (const value of values.filter(Boolean)) loadConfig({ flags: { [flagOf(old.name)]: value }, environment: {} })
     }
   })
-}
 
-test('--version works behind serve and config, as in 79f5c30', onlyFor('79f5c30'), async () => {
+  test('each command has its flags', async () => {
+    const flags = new Set(await flagsOf(root))
+    const settings = new Set([...(await settingsOf(current)).map(({ name }) => name), ...removedNames].map(flagOf))
+    const old = await flagsOf(folderOf(lastRelease))
+    assert.ok(old.includes('serve --store'))
+    assert.deepEqual(
+      old.filter(flag => !flags.has(flag) && !settings.has(flag.split(' ').at(-1)!)),
+      [],
+    )
+  })
+
+  test('routes have their fields, and metrics their types and labels', async t => {
+    const routes = [
+      ['/health/live', '/health/ready', '/v1/topics', '/v1/topics/orders', '/v1/topics/orders/versions/latest'],
+      ['/subjects', '/config', '/iceberg/v1/config', '/iceberg/v1/namespaces/topics/tables'],
+    ].flat()
+    const [old, now] = await Promise.all([shownBy(t, programOf(lastRelease), routes), shownBy(t, current, routes)])
+    assert.ok(old.size > 50)
+    assert.deepEqual(
+      [...old.difference(now)].filter(shown => !removedNames.has(shown.split(' ')[2])),
+      [],
+    )
+  })
+
+  test('the HTTP API has its operations, parameters and fields', async t => {
+    const [old, now] = await Promise.all([operationsOf(t, programOf(lastRelease)), operationsOf(t, current)])
+    assert.ok(old.size > 300)
+    assert.deepEqual([...old.difference(now)], [])
+  })
+})
+
+test('--version works behind serve and config', async () => {
   const version = await output(current, '--version')
   for (const args of [
     ['config', '--version'],
@@ -166,7 +161,7 @@ test('--version works behind serve and config, as in 79f5c30', onlyFor('79f5c30'
   }
 })
 
-test('num.partitions above 10,000 makes topics of that size, as in 79f5c30', onlyFor('79f5c30'), async t => {
+test('num.partitions above 10,000 makes topics of that size', async t => {
   const broker = await startTestBroker({ args: ['--num-partitions=12000'] })
   const client = await RawClient.connect(broker.address)
   t.after(async () => {

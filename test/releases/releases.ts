@@ -1,4 +1,4 @@
-/** The releases whose programs and stores must keep working, unpacked from the history of this repository into the cache. */
+/** The releases. The stores of all are in fixtures/. Tests run only the program of the last, which is unpacked from the history into the cache. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -6,34 +6,36 @@ import { join } from 'node:path'
 import { root } from '../support/source-scan.ts'
 
 export interface Release {
+  /** Its heading in CHANGELOG.md. */
+  readonly name: string
   readonly commit: string
-  /** The format of its stores: see CHANGELOG.md. */
-  readonly format: number
 }
 
 export const releases: readonly Release[] = [
-  { commit: '79f5c30', format: 1 },
-  { commit: 'f4b097e', format: 2 },
-  { commit: 'f8bfe548', format: 3 },
-  { commit: '96f43f0b', format: 4 },
-  { commit: 'c1908370', format: 5 },
-  { commit: 'c22eb015', format: 5 },
-  { commit: 'b9c9ac30', format: 6 },
-  { commit: '993f0877', format: 6 },
-  { commit: '3b774a54', format: 6 },
-  { commit: '139af8cf', format: 6 },
-  { commit: '5bc55c58', format: 6 },
+  { name: '79f5c30', commit: '79f5c30' },
+  { name: 'f4b097e', commit: 'f4b097e' },
+  { name: '0.2.0', commit: 'f8bfe548' },
+  { name: '0.3.0', commit: '96f43f0b' },
+  { name: '0.4.0', commit: 'c1908370' },
+  { name: '0.5.0', commit: 'c22eb015' },
+  { name: '0.6.0', commit: 'b9c9ac30' },
+  { name: '0.7.0', commit: '993f0877' },
+  { name: '0.8.0', commit: '3b774a54' },
+  { name: '0.9.0', commit: '139af8cf' },
+  { name: '0.10.0', commit: '5bc55c58' },
 ]
 
 export const lastRelease: Release = releases.at(-1)!
 
-/** Those that the tests of this folder check: all, or the one whose commit TEST_RELEASE names. */
-export const testedReleases: readonly Release[] = releases.filter(({ commit }) => commit === (process.env['TEST_RELEASE'] ?? commit))
-if (testedReleases.length === 0) throw new Error(`TEST_RELEASE must be one of ${releases.map(({ commit }) => commit).join(', ')}`)
+export function releaseNamed(name: string): Release {
+  const found = releases.find(release => release.name === name)
+  if (found === undefined) throw new Error(`${name} is none of the releases ${releases.map(release => release.name).join(', ')}`)
+  return found
+}
 
-/** For `test(name, onlyFor(commit), …)`. */
-export function onlyFor(commit: string): { readonly skip: string | false } {
-  return { skip: testedReleases.some(release => release.commit === commit) ? false : 'TEST_RELEASE names another release' }
+/** Whether a release is the one of this name, or a later one. */
+export function isSince(release: Release, name: string): boolean {
+  return releases.indexOf(release) >= releases.indexOf(releaseNamed(name))
 }
 
 /** Returns a checkout of the release with its own dependencies. The first call installs them. */

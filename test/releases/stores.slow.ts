@@ -1,180 +1,103 @@
-/** A store that a release has written opens whole, after an orderly stop and after kill -9. */
+/** The stores of each release open whole, after an orderly stop, after kill -9 and from a backup. See fixture.ts. */
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import kafkajs from 'kafkajs'
-import type { Admin, Kafka } from 'kafkajs'
+import type { TestContext } from 'node:test'
 import { examineStore } from '../../src/doctor/without-broker.ts'
-import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
-import { eventually, removeStore, startTestBroker } from '../support/broker.ts'
-import type { TestBroker } from '../support/broker.ts'
-import { DeltaReader, engines, noDeltaReaders } from '../support/delta-reader.ts'
-import { programOf, testedReleases } from './releases.ts'
+import { output } from '../cli/support.ts'
+import { DeltaReader, noDeltaReaders } from '../support/delta-reader.ts'
+import { contentsOf } from './contents.ts'
+import { unpack } from './fixture.ts'
+import type { End } from './fixture.ts'
+import { isSince, lastRelease, releases } from './releases.ts'
 import type { Release } from './releases.ts'
+import type { World } from './scene.ts'
+import { scenes } from './scenes/all.ts'
+import { DOOMED, backUp, backupsOf, expectErasureGoesOn } from './scenes/copies.ts'
+import { Site } from './site.ts'
+import type { SiteOptions } from './site.ts'
 
-const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, CompressionTypes, ConfigResourceTypes, ResourcePatternTypes } = kafkajs
-const partitions = 4
-const args = [
-  '--group-initial-rebalance-delay-ms=0',
-  '--offsets-topic-num-partitions=2',
-  '--transaction-state-log-num-partitions=2',
-  '--table-flush-interval-ms=200',
-]
-const withAcls = ['--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', '--super-users=User:ANONYMOUS']
-const acl = {
-  resourceType: AclResourceTypes.TOPIC,
-  resourceName: 'plain',
-  resourcePatternType: ResourcePatternTypes.LITERAL,
-  principal: 'User:shop',
-  host: '*',
-  operation: AclOperationTypes.READ,
-  permissionType: AclPermissionTypes.ALLOW,
-}
-
-function topicsOf({ format }: Release): Record<string, Record<string, string>> {
-  return {
-    plain: { 'retention.ms': '-1', 'max.message.bytes': '2000000' },
-    compacted: { 'cleanup.policy': 'compact' },
-    transactional: {},
-    ...(format >= 2 && { json: { 'bayou.value.format': 'json' }, split: { 'bayou.shard.partitions': '2' } }),
+/** One half of a fixture. Its brokers and files end with the test. */
+function unpacked(t: TestContext, release: Release, end: End) {
+  const work = mkdtempSync(join(tmpdir(), 'bayou-test-'))
+  const [folder, expected, reader] = [join(work, end), unpack(release, work), new DeltaReader()]
+  const sites: Site[] = []
+  const endAll = async (how: 'stop' | 'kill'): Promise<void> => {
+    const ending = sites.splice(0).toReversed()
+    const errors = ending.flatMap(site => site.errors)
+    for (const site of ending) await site.end(how)
+    assert.deepEqual(errors, [])
   }
+  t.after(async () => {
+    await Promise.all([reader.close(), endAll('kill')])
+    rmSync(work, { recursive: true, maxRetries: 5 })
+  })
+  const start = async (options: Omit<SiteOptions, 'folder' | 'reader'>): Promise<Site> => {
+    sites.push(await Site.start({ folder, reader, ...options }))
+    return sites.at(-1)!
+  }
+  /** Without `program`, the current code runs. */
+  const startAll = async (program?: Release): Promise<World> => {
+    const second = expected.second && (await start({ name: 'second', release: program }))
+    return { main: await start({ name: 'main', release: program, source: second }), second: second!, release }
+  }
+  const played = scenes.filter(({ name }) => name in expected.notes)
+  assert.equal(played.length, Object.keys(expected.notes).length, 'a scene of the fixture is gone')
+
+  /** Starts the current code, and compares what it reads with what the release has read. */
+  const openWhole = async (): Promise<World> => {
+    // A repair would give up whatever the doctor takes for damaged.
+    const findings = await examineStore(join(folder, 'main'), realEnv, () => undefined, { files: 'verify' })
+    assert.deepEqual(
+      findings.filter(({ id, severity }) => /^(table|lane)\./.test(id) && severity !== 'ok'),
+      [],
+    )
+    const world = await startAll()
+    assert.deepEqual(await contentsOf(world.main, [DOOMED]), expected.main)
+    if (expected.second) assert.deepEqual(await contentsOf(world.second), expected.second)
+    for (const scene of played) await scene.check?.(world, expected.notes[scene.name])
+    if (isSince(release, '0.3.0')) await expectErasureGoesOn(world.main)
+    return world
+  }
+  return { folder, expected, played, start, startAll, endAll, openWhole }
 }
 
-const clientOf = ({ address }: TestBroker): Kafka =>
-  new kafkajs.Kafka({ brokers: [address], logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: 30_000, retry: { retries: 10 } })
+for (const release of releases) {
+  describe(`the store of ${release.name}`, { skip: noDeltaReaders }, () => {
+    test('opens whole after a stop', async t => void (await unpacked(t, release, 'stopped').openWhole()))
 
-/** Each round has a nested field that the rounds before it lack. */
-function messagesOf(round: string) {
-  return Array.from({ length: 40 }, (_, n) => ({
-    partition: n % partitions,
-    key: `${round}-${n}`,
-    value: JSON.stringify({ n, nested: { always: n, [round]: n } }),
-    headers: { round },
-  }))
-}
+    test('opens whole after a kill, and each feature goes on', async t => {
+      const { expected, played, openWhole, startAll, endAll } = unpacked(t, release, 'killed')
+      const world = await openWhole()
+      for (const scene of played.filter(one => 'goOn' in one))
+        await t.test(scene.name, () => scene.goOn!(world, expected.notes[scene.name]))
+      if (isSince(release, '0.3.0')) {
+        await t.test('a new backup shares the target with those of the release', async () => {
+          await backUp(world.main)
+          await output({}, `backup verify ${backupsOf(world.main)}`)
+        })
+      }
+      if (release !== lastRelease) return
 
-async function produce(kafka: Kafka, topics: readonly string[], round: string): Promise<void> {
-  const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
-  const transactional = kafka.producer({ transactionalId: 'writer', createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
-  await Promise.all([producer.connect(), transactional.connect()])
-  for (const topic of topics.filter(name => name !== 'transactional')) {
-    await producer.send({
-      topic,
-      messages: messagesOf(round),
-      compression: topic === 'plain' ? CompressionTypes.GZIP : CompressionTypes.None,
+      await t.test('the release reads all of it after a rollback', async () => {
+        const contents = [await contentsOf(world.main), await contentsOf(world.second)]
+        await endAll('kill')
+        const { main, second } = await startAll(release)
+        assert.deepEqual([await contentsOf(main), await contentsOf(second)], contents)
+        await main.side.send('plain', 'after the rollback')
+        await main.expectTable('topics/plain', 'SELECT count(*) FROM {} WHERE key IS NULL', [[1]])
+      })
     })
-  }
-  for (const commits of [false, true]) {
-    const transaction = await transactional.transaction()
-    await transaction.send({ topic: 'transactional', messages: messagesOf(commits ? round : 'aborted') })
-    await (commits ? transaction.commit() : transaction.abort())
-  }
-  await Promise.all([producer.disconnect(), transactional.disconnect()])
-}
 
-/** Reads until each topic has its last round. Returns a sorted line for each record. */
-async function consume(kafka: Kafka, topics: readonly string[], lastRound: string): Promise<string[]> {
-  const consumer = kafka.consumer({ groupId: `reader-${lastRound}`, maxWaitTimeInMs: 100 })
-  const lines: string[] = []
-  let missing = topics.length * messagesOf(lastRound).length
-  await consumer.subscribe({ topics: [...topics], fromBeginning: true })
-  await consumer.run({
-    eachMessage: async ({ topic, partition, message: { offset, timestamp, key, value, headers } }) => {
-      lines.push([topic, partition, offset, timestamp, key, value, headers?.['round']].join(' '))
-      if (String(headers?.['round']) === lastRound) missing--
-    },
-  })
-  await eventually(`the round ${lastRound}`, () => missing <= 0)
-  await consumer.disconnect()
-  return lines.sort()
-}
-
-async function flushedTable(broker: TestBroker, topic: string): Promise<string> {
-  return await eventually(`${topic} is flushed`, async () => {
-    const { table } = (await (await fetch(`${broker.http}/v1/topics/${topic}`)).json()) as {
-      table: { location: string; version: number | null; unflushedRecords: number }
-    }
-    return table.version !== null && table.unflushedRecords === 0 && table.location
-  })
-}
-
-async function ownConfigs(admin: Admin, name: string): Promise<Record<string, string>> {
-  const { resources } = await admin.describeConfigs({ resources: [{ type: ConfigResourceTypes.TOPIC, name }], includeSynonyms: false })
-  const own = resources[0]!.configEntries.filter(({ configSource }) => configSource === kafkajs.ConfigSource.TOPIC_CONFIG)
-  return Object.fromEntries(own.map(({ configName, configValue }) => [configName, configValue]))
-}
-
-for (const release of testedReleases) {
-  describe(`a store of ${release.commit}`, { skip: noDeltaReaders }, () => {
-    for (const end of ['stop', 'kill'] as const) {
-      test(`opens whole after ${end}`, async t => {
-        const configs = topicsOf(release)
-        const topics = Object.keys(configs)
-        const hasAcls = release.format >= 2
-        const flags = hasAcls ? [...args, ...withAcls] : args
-        const old = await startTestBroker({ program: programOf(release), args: flags })
-        t.after(() => old.kill())
-        const oldAdmin = clientOf(old).admin()
-        await oldAdmin.createTopics({
-          topics: topics.map(topic => ({
-            topic,
-            numPartitions: partitions,
-            configEntries: Object.entries(configs[topic]!).map(([name, value]) => ({ name, value })),
-          })),
-        })
-        await produce(clientOf(old), topics, 'first')
-        for (const topic of topics) await flushedTable(old, topic)
-        await oldAdmin.setOffsets({ groupId: 'billing', topic: 'plain', partitions: [{ partition: 1, offset: '7' }] })
-        await oldAdmin.deleteTopicRecords({ topic: 'plain', partitions: [{ partition: 0, offset: '3' }] })
-        if (hasAcls) await oldAdmin.createAcls({ acl: [acl] })
-        await produce(clientOf(old), topics, 'second')
-        const before = await consume(clientOf(old), topics, 'second')
-        assert.equal(before.length, topics.length * 80 - 3)
-        await oldAdmin.disconnect()
-        // With a kill, these are only in the write-ahead log.
-        await produce(clientOf(old), topics, 'third')
-        await old[end]()
-        // A repair would give up whatever the doctor takes for damaged.
-        const findings = await examineStore(old.store, realEnv, () => undefined, { files: 'verify' })
-        assert.deepEqual(
-          findings.filter(({ id, severity }) => /^(table|lane)\./.test(id) && severity !== 'ok'),
-          [],
-        )
-
-        const broker = await startTestBroker({ store: old.store, args: [...flags, '--sql-timeout-ms=150000'] })
-        const [admin, reader] = [clientOf(broker).admin(), new DeltaReader()]
-        t.after(async () => {
-          await Promise.all([admin.disconnect(), reader.close(), broker.stop()])
-          await removeStore(old.store)
-        })
-        await produce(clientOf(broker), topics, 'fourth')
-        const after = await consume(clientOf(broker), topics, 'fourth')
-        assert.deepEqual(
-          after.filter(line => / (first|second)$/.test(line)),
-          before,
-        )
-        assert.equal(new Set(after.map(line => line.split(' ').toSpliced(1, 3).join())).size, topics.length * 160 - 3)
-        assert.equal(after.length, topics.length * 160 - 3)
-        const [committed] = await admin.fetchOffsets({ groupId: 'billing', topics: ['plain'] })
-        assert.equal(committed!.partitions.find(({ partition }) => partition === 1)!.offset, '7')
-        if (hasAcls) assert.deepEqual((await admin.describeAcls(acl)).resources.length, 1)
-        for (const topic of topics) {
-          assert.deepEqual(await ownConfigs(admin, topic), configs[topic])
-          const table = await flushedTable(broker, topic)
-          const sql = 'SELECT count(*), count(DISTINCT key) FROM {} WHERE "partition" > 0'
-          for (const engine of engines) assert.deepEqual(await reader.query(engine, table, sql), [[120, 120]], `${topic} in ${engine}`)
-        }
-        const counts = topics.map(topic => `SELECT count(DISTINCT key) FROM "${topic}" WHERE "partition" > 0`)
-        const nested = hasAcls ? ['SELECT count(nested.always) - count(nested.second) FROM json'] : []
-        const { rows } = await httpClient({ url: broker.http }).call('POST /sql', { sql: [...counts, ...nested].join(' UNION ALL ') })
-        assert.deepEqual(
-          rows,
-          [...counts, ...nested].map(() => [120]),
-        )
-        assert.deepEqual(
-          broker.log.filter(({ level }) => level === 'error' || Number(level) >= 50),
-          [],
-        )
+    if (isSince(release, '0.3.0')) {
+      test('is restored from its backup', async t => {
+        const { folder, expected, start } = unpacked(t, release, 'stopped')
+        await output({}, `backup restore ${backupsOf({ folder })} --store ${join(folder, 'restored')}`)
+        const restored = await start({ name: 'restored' })
+        assert.deepEqual(await contentsOf(restored, [DOOMED]), expected.main)
       })
     }
   })

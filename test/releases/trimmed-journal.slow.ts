@@ -1,17 +1,16 @@
-/** No earlier release may take a trimmed journal for a short one: it reads it whole, or refuses it. */
+/** The previous release must not take a trimmed journal for a short one. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { realEnv } from '../../src/runtime/real-env.ts'
-import { trimLevel } from '../../storage/journal/cluster-changes.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { JournalTrimmer } from '../../storage/journal/trimmer.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import { journalKey, journalSnapshotPrefix } from '../../storage/paths.ts'
-import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
+import { freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
-import { programOf, testedReleases } from './releases.ts'
+import { lastRelease, programOf } from './releases.ts'
 
-test('a number for journal.retention.ms raises the level, and each release refuses the trimmed journal or continues it', async t => {
+test('the previous release continues a trimmed journal', async t => {
   const common = { store: await freshStore(), readyMs: 120_000 }
   const brokers: TestBroker[] = []
   const store = await openStore(common.store, realEnv)
@@ -21,9 +20,8 @@ test('a number for journal.retention.ms raises the level, and each release refus
     await removeStore(common.store)
   })
   brokers.push(await startTestBroker({ ...common, args: ['--journal-retention-ms=600000'] }))
-  const journal = await Journal.open(store, realEnv, { snapshotEveryChanges: 3 })
-  await eventually('the raise', () => journal.poll().then(() => journal.state.level === trimLevel))
   await brokers[0]!.kill()
+  const journal = await Journal.open(store, realEnv, { snapshotEveryChanges: 3 })
   const trimmer = new JournalTrimmer(store, { entriesMin: 1 })
   for (let i = 0; i < 8; i++) {
     await journal.append(({ nextProducerId: from }) => [{ type: 'producer-ids-allocated', from, to: from + 1, incarnation: 1 }])
@@ -32,11 +30,7 @@ test('a number for journal.retention.ms raises the level, and each release refus
   await journal.close()
   assert.equal(await store.head(journalKey(journal.state.keptUpTo! + 1)), null)
 
-  for (const release of testedReleases) {
-    const starting = startTestBroker({ ...common, program: programOf(release) })
-    if (release.format < 3) await assert.rejects(starting, /use a newer release/)
-    else await (await starting).kill()
-  }
+  await (await startTestBroker({ ...common, program: programOf(lastRelease) })).kill()
   await store.delete((await store.list(journalSnapshotPrefix)).map(({ key }) => key))
   brokers.push(await startTestBroker(common))
   assert.equal((await Journal.open(store, realEnv)).state.nextProducerId, journal.state.nextProducerId)

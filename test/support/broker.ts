@@ -39,6 +39,7 @@ export interface TestBrokerOptions {
   readonly port?: number
   readonly args?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
+  readonly cwd?: string
   /** How long it may take until it serves. Default: two minutes. */
   readonly readyMs?: number
   /** The bin/bayou.js of another release. */
@@ -48,6 +49,7 @@ export interface TestBrokerOptions {
 export async function startTestBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   const store = options.store ?? (await freshStore())
   const child = spawn(process.execPath, [options.program ?? main, ...serveArguments(store, options)], {
+    cwd: options.cwd,
     env: { ...process.env, ...options.env },
     stdio: ['ignore', 'pipe', 'inherit'],
   })

@@ -1,0 +1,28 @@
+/** A union of Avro loses a branch. test/releases/scenes/unions.ts has the tables that release 0.9.0 has left after such a change. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { urlOf } from '../admin/support.ts'
+import { framed } from '../schemas/columns/support.ts'
+import { RestClient } from '../schemas/support.ts'
+import { record } from '../storage/values/layouts/support.ts'
+import { apiOf, clusterOf, send } from './support.ts'
+
+const [a, b] = [record('A', { x: 'int' }), record('B', { y: 'int' })]
+
+test('a new query is warned of paths into the elements of a list whose union has lost a branch', async t => {
+  const broker = (await clusterOf(t, 1)).brokers[0]!
+  const [api, registry] = [apiOf(broker), new RestClient(urlOf(broker))]
+  await api.call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
+  await registry.ok('PUT /config/events-value', { compatibility: 'NONE' })
+  const produce = async (items: unknown, list: number[]): Promise<void> => {
+    const { id } = await registry.register('events-value', JSON.stringify(record('Event', { d: { type: 'array', items } })))
+    await send(api, 'events', [framed(id, list)])
+  }
+  const warningsOf = async (name: string, sql: string) => (await api.call('POST /derived-topics', { name, sql })).warnings.join()
+
+  await produce([a, b], [2, 0, 2, 0])
+  await produce(a, [2, 2, 0])
+  await api.call('POST /sql', { sql: 'SELECT count(*) FROM events' })
+  assert.match(await warningsOf('paths', "SELECT e ->> '$.A.x' AS x FROM events, unnest(d) t(e)"), /JSON paths/)
+  assert.doesNotMatch(await warningsOf('lengths', 'SELECT len(d) AS n FROM events'), /union/)
+})
