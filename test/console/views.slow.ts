@@ -197,7 +197,7 @@ describe('the console', needsBrowser, () => {
     await button(page, 'Records/s').click()
     await eventually('a rate', async () => {
       await produce('greetings', [{ value: 'x' }])
-      return /[1-9]/.test(await rowsOf(page, 'Topics').first().locator('td').nth(4).innerText())
+      return /[1-9]/.test(await rowsOf(page, 'Topics').first().locator('td').nth(5).innerText())
     })
     await page.keyboard.press('/')
     await page.keyboard.type('WID')
