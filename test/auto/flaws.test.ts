@@ -41,7 +41,7 @@ test('a history that is not typed is a flaw until it is', () =>
 test('messages that cannot be read are a flaw until the format is bytes', () =>
   Scene.run({ values: auto }, async scene => {
     await scene.flush('{"a":1}', 'a=1')
-    assert.match(shownBy(scene), /^messages have NULL in all columns.*bayou\.value\.format=bytes/)
+    assert.match(shownBy(scene), /^some messages have NULL in all columns.*bayou\.value\.format=bytes/)
     await scene.configure({})
     assert.equal(shownBy(scene), '')
   }))
@@ -55,7 +55,7 @@ test('a message without fields brings no metaData action, which would fail the a
       await scene.flush(message)
     await scene.env.clock.sleep(600_000)
     assert.equal(scene.snapshot.metadata, metadata)
-    assert.match(shownBy(scene), /^messages have NULL in all columns/)
+    assert.match(shownBy(scene), /^some messages have NULL in all columns/)
   }))
 
 for (const values of [auto, { format: 'json' }] as const)
@@ -97,7 +97,7 @@ test('plain text is no flaw until other messages have columns', () =>
     await scene.flushRecords({ key: Buffer.from('{"id":1}'), value: Buffer.from('GET /checkout 200') })
     assert.deepEqual([flawsOf(scene), shownBy(scene)], ['', ''])
     await scene.flush('{"a":1}')
-    assert.match(shownBy(scene), /^messages have NULL in all columns/)
+    assert.match(shownBy(scene), /^some messages have NULL in all columns/)
   }))
 
 for (const [first, misfit] of [

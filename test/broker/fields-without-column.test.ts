@@ -42,7 +42,7 @@ test('a field without a column is logged once, counted, and a flaw of its table'
     assert.deepEqual(logged(), [[id, note]])
 
     const get = async (path: string) => await (await fetch(`${broker.http}${path}`)).text()
-    const flaw = /id\\" do not fit the column type, and are missing or rounded.*bayou\.value\.columns\.max/
+    const flaw = /bayou\.value\.columns\.max.*id\\" do not fit the column type, and are missing or rounded/
     assert.match(JSON.stringify(JSON.parse(await get('/api/v1/topics/orders/table')).columnFlaws), flaw)
     assert.match(await get('/iceberg/v1/namespaces/topics/tables/orders'), flaw)
     assert.match(await get('/api/v1/doctor'), flaw)
