@@ -54,7 +54,7 @@ def pruned(path):
 def read(path):
     print(json.dumps({
         "pyarrow": read_pyarrow(path), "duckdb": read_duckdb(path), "meta": pruned(path),
-        "schema": str(pq.read_schema(path).remove_metadata()),
+        "schema": pq.read_schema(path).to_string(show_field_metadata=False, show_schema_metadata=False),
     }))
 
 
