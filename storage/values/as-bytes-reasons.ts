@@ -11,7 +11,7 @@ export const asBytesReasons = [
   'bad-schema',
   /** The bytes are not a valid value of the schema, or not a JSON object. */
   'malformed',
-  /** The value is nested too deeply, or has too many items. */
+  /** The value is too large, is nested too deeply, or has too many items. */
   'limit',
   /** The file could not be encoded with its schemas. */
   'failed',

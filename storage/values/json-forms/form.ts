@@ -58,7 +58,11 @@ export function templateStart(prefix: string, before: string, after: string): st
   return `${head}{${around.join('')}"root":`
 }
 
+/** The sections of a row group share their templates. */
+const parsed = new WeakMap<Uint8Array, DocumentForm>()
+
 /** Throws SyntaxError. The parts of the form are not checked. */
 export function formIn(template: Uint8Array): DocumentForm {
-  return JSON.parse(Buffer.from(template.subarray(head.length)).toString()) as DocumentForm
+  if (!parsed.has(template)) parsed.set(template, JSON.parse(Buffer.from(template.subarray(head.length)).toString()) as DocumentForm)
+  return parsed.get(template)!
 }

@@ -21,12 +21,13 @@ export interface JsonItem {
 }
 
 const number = foundNumber()
+const noItems: readonly JsonItem[] = []
 
 /** The value at `start`, which is known to be JSON. */
 export function treeOf(bytes: Buffer, start: number, end: number, keepsRepeats = false): JsonValue {
   const found = kinds[bytes[start]!]!
   if (found !== kind.object && found !== kind.array)
-    return { kind: found, start, end: skipValue(bytes, start, end, number, 0), items: [], hasScalar: found !== kind.null }
+    return { kind: found, start, end: skipValue(bytes, start, end, number, 0), items: noItems, hasScalar: found !== kind.null }
   let items: JsonItem[] = []
   let at = skipSpace(bytes, start + 1, end)
   while (kinds[bytes[at]!] !== 0) {
@@ -41,7 +42,8 @@ export function treeOf(bytes: Buffer, start: number, end: number, keepsRepeats =
     const last = new Map(items.map(item => [item.name, item]))
     if (last.size < items.length) items = items.filter(item => last.get(item.name) === item)
   }
-  return { kind: found, start, end: at + 1, items, hasScalar: items.some(({ value }) => value.hasScalar) }
+  // An array that has grown has room for at least 16 further items, and its copy has none.
+  return { kind: found, start, end: at + 1, items: items.slice(), hasScalar: items.some(({ value }) => value.hasScalar) }
 }
 
 /** Whether the value is `{}` or `[]`. Some languages have one word for both, so either fits a column of objects and one of lists. */

@@ -325,6 +325,8 @@ export class Slots {
     if (slot.read !== null) return (slot.leaves = nanos === null || typeof nanos === 'string' ? [slot.column!] : [slot.column!, nanos])
     if (item !== null) {
       const inner = this.#collect(item)
+      const known = nodesBelow(node).reduce((leaves, { leaf }) => leaves + Number(leaf >= 0), 0)
+      slot.width = Math.max(inner.length, known)
       if (node.type === 'map' && inner.length > 0) slot.column = this.#leafOf(node.key)
       return (slot.leaves = slot.column === null ? inner : [slot.column, ...inner])
     }

@@ -71,15 +71,14 @@ export function printedRows(rows, count) {
 
 const parquet = new InlineParquet()
 
-/** Makes the file of a flush. `config` has the formats of the topic. */
-export async function fileOf(documents, { compression = 'zstd', rowGroupRows = 100_000, ...config } = {}) {
+/** Makes the file of a flush. `table` has the columns that exist, and `config` the formats of the topic. */
+export async function fileOf(documents, { compression = 'zstd', rowGroupRows = 100_000, table = [], ...config } = {}) {
   const batches = []
   for (let from = 0; from < documents.length; from += 500) {
     const records = documents.slice(from, from + 500).map(one => ({ timestamp: 1, key: null, value: Buffer.from(one) }))
     batches.push(encodeBatch({ baseOffset: from, records }))
   }
-  const none = []
-  const encoding = { config: { format: 'auto', columnsMax: 200, ...config }, columns: new GrowingColumns(() => none, 0), lookups: null }
+  const encoding = { config: { format: 'auto', columnsMax: 200, ...config }, columns: new GrowingColumns(() => table, 0), lookups: null }
   const made = await encodeGrowing(encoding, values => parquet.encode({ batches, compression, rowGroupRows, values }))
   return { file: Buffer.concat(made.parquet), values: made.values }
 }
