@@ -19,7 +19,7 @@
 {{- $listeners := include "bayou.setting" (list . "listeners") -}}
 {{- $hasAcls := or .Values.authorization.enabled (include "bayou.setting" (list . "authorizer.class.name")) -}}
 {{- if or (include "bayou.isKafkaSecured" .) (contains "sasl" $listeners) $hasAcls (and (not (include "bayou.isKafkaOpen" .)) (eq .Values.listeners.kafka.protocol "PLAINTEXT")) -}}
-{{- fail "minio.enabled uses publicly known keys by default, with which every pod could bypass the authentication and ACLs of the brokers. Set store.credentials.existingSecret, or store.credentials.accessKeyId and secretAccessKey" -}}
+{{- fail "Set store.credentials.existingSecret, or store.credentials.accessKeyId and secretAccessKey. Otherwise minio.enabled uses publicly known keys, with which every pod could bypass the authentication and ACLs of the brokers" -}}
 {{- end -}}
 {{- end -}}
 
