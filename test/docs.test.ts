@@ -145,7 +145,7 @@ describe('documents', () => {
     )
     assert.ok(names.size > 10)
     assert.deepEqual(
-      [...names].filter(name => !sources.includes(`'${name}'`)),
+      [...names].filter(name => !sources.includes(`'${name}'`) && !removedNames.has(name)),
       [],
     )
   })

@@ -24,6 +24,7 @@ export interface SettingQuote extends Quote {
 const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   'docs/CLUSTERS.md': { 'kafka-topics': /^--replica-assignment/, 'kafka-reassign-partitions': /^--(generate|cancel|verify|throttle)/ },
   'docs/KUBERNETES.md': { 'helm template': /^/ },
+  'docs/UPGRADING.md': { 'helm template': /^--set/ },
   'docs/EMBEDDING.md': { node: /^--no-osr/ },
   'docs/LOG-MESSAGES.md': { 'kafka-configs': /^--delete-config/ },
   'bench/README.md': { 'node bench/table-latency.ts': /^--(rates|warmup|runs)$/, 'npm run bench --': /^/ },
