@@ -3,13 +3,13 @@
  * of them needs a token of the trace and a node of the tree. A document beyond the budget is stored as bytes.
  */
 import { closingQuote } from '../json/json-strings.ts'
-import { braceOpen, bracketOpen, comma, kinds, quote, skipSpace } from '../json/json-syntax.ts'
+import { braceOpen, bracketOpen, colon, comma, kinds, quote, skipSpace } from '../json/json-syntax.ts'
 
-/** `values` counts the members of objects and the elements of arrays, at every depth. */
+/** `values` counts the values in objects and arrays at every depth, and also the names of fields, which take as much memory. */
 export const documentLimits = { bytes: 32 * 1024 * 1024, values: 2_000_000 } as const
 
 export function exceedsBudget(bytes: Uint8Array, start: number, end: number): boolean {
-  // Each value takes a byte, and so does the comma or bracket after it.
+  // Each value takes a byte, and so does the punctuation after it.
   if (end - start <= 2 * documentLimits.values) return false
   return end - start > documentLimits.bytes || valuesIn(bytes, start, end) > documentLimits.values
 }
@@ -21,7 +21,7 @@ function valuesIn(bytes: Uint8Array, start: number, end: number): number {
     const byte = bytes[at]
     if (byte === quote && (at = closingQuote(bytes, at, end)) < 0) break
     const hasItems = (byte === braceOpen || byte === bracketOpen) && kinds[bytes[skipSpace(bytes, at + 1, end)]!] !== 0
-    if (byte === comma || hasItems) values++
+    if (byte === comma || byte === colon || hasItems) values++
   }
   return values
 }

@@ -63,6 +63,8 @@ const parsed = new WeakMap<Uint8Array, DocumentForm>()
 
 /** Throws SyntaxError. The parts of the form are not checked. */
 export function formIn(template: Uint8Array): DocumentForm {
-  if (!parsed.has(template)) parsed.set(template, JSON.parse(Buffer.from(template.subarray(head.length)).toString()) as DocumentForm)
+  const { buffer, byteOffset, length } = template
+  if (!parsed.has(template))
+    parsed.set(template, JSON.parse(Buffer.from(buffer, byteOffset, length).toString('utf8', head.length)) as DocumentForm)
   return parsed.get(template)!
 }

@@ -14,10 +14,10 @@ async function reasonsOf(document, options) {
   return (await assertComeBack(['{"n":1}', document, '{"n":2}'], options)).asBytes
 }
 
-test('the number of values', async () => {
-  assert.deepEqual(await reasonsOf(listOf('1', documentLimits.values - 1)), {})
-  assert.deepEqual(await reasonsOf(listOf('1', documentLimits.values)), { limit: 1 })
-  assert.deepEqual(await reasonsOf(listOf('{"a":[1]}', Math.ceil(documentLimits.values / 3))), { limit: 1 })
+test('the number of values and names', async () => {
+  assert.deepEqual(await reasonsOf(listOf('1', documentLimits.values - 2)), {})
+  assert.deepEqual(await reasonsOf(listOf('1', documentLimits.values - 1)), { limit: 1 })
+  assert.deepEqual(await reasonsOf(listOf('{"a":[1]}', documentLimits.values / 4)), { limit: 1 })
 })
 
 test('commas and brackets in a string are no values', async () => {
@@ -37,7 +37,7 @@ test('an element counts for each column of its list, also for those that only ea
 })
 
 for (const [title, elements, mibMax] of [
-  ['the most values', documentLimits.values / 2 - 1, 900],
+  ['the most values', Math.floor((documentLimits.values - 2) / 3), 800],
   ['60 MB', 7_500_000, 600],
 ])
   test(`the flush of a list of small objects with ${title} takes less than ${mibMax} MiB`, () => {
