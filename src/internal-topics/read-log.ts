@@ -21,6 +21,9 @@ export async function readLog(
   bytesMax: number,
   visit: (chunk: Uint8Array, start: number, from: Offset) => void,
 ): Promise<Offset> {
+  // The coordinator appends as soon as it has loaded the partition.
+  if (log.endCheck) await log.endCheck()
+  if (log.endCheck) throw new Error(`partition ${log.partition} has not been compared with its table since a crash`)
   let next = Math.max(fromOffset, log.logStartOffset)
   let tries = 0
   while (next < log.highWatermark) {

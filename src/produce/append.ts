@@ -6,6 +6,7 @@ import type { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import { admittedBatch } from './admission.ts'
 import { attributesOf, oneBatch } from './call.ts'
 import type { Call, Part } from './call.ts'
+import { needsEndCheck, refuseUnchecked, waitForEndChecks } from './end-checks.ts'
 import { fail } from './errors.ts'
 import { BATCHES_SINCE, convertInThread, convertWithinTurn, needsConversion, takeConverted } from './message-sets.ts'
 import { forward, takesCopies, waitForPromotion } from './mirrors.ts'
@@ -27,6 +28,7 @@ export function appendWithinTurn(part: Part, call: Call, isSpent = false): boole
   const { decompression } = call.broker
   const batch = admittedBatch(part, call)
   if (batch === null) return true
+  if (needsEndCheck(part)) return false
   if (needsConversion(batch, call)) {
     const converted = convertWithinTurn(batch, call, isSpent)
     if (converted.kind === 'expands-too-far') return false
@@ -53,6 +55,7 @@ export async function appendRest(parts: readonly Part[], timeSlice: TimeSlice, c
   const untilMs = env.clock.monotonic() + timeoutMs
   const release = call.context.holdLater()
   try {
+    if (parts.some(needsEndCheck)) await waitForEndChecks(parts, call)
     // Within a time slice, only the slice's own time counts, not the shared time for decompression. Other requests may use that up in every
     // turn of the event loop, and each batch would then need a turn of its own.
     if (call.broker.decompression.isSpent) await timeSlice.next()
@@ -68,6 +71,10 @@ export async function appendRest(parts: readonly Part[], timeSlice: TimeSlice, c
       }
       if (appendWithinTurn(part, call)) continue
       const records = oneBatch(part.records)!
+      if (needsEndCheck(part)) {
+        refuseUnchecked(part, records, call)
+        continue
+      }
       if (needsConversion(records, call)) {
         const converted = await convertInThread(records, call)
         if (!takeConverted(part, converted) || appendWithinTurn(part, call)) continue

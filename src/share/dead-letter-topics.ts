@@ -88,6 +88,7 @@ function localWrite(engine: Pick<StorageEngine, 'partition' | 'appends'>): Batch
   return async (topicId, partition, batch) => {
     const log = engine.partition(topicId, partition)
     if (log === null) return unavailable('the partition is not open on this broker')
+    if (log.endCheck) await log.endCheck()
     const judged = await log.judgeLarge(batch, 'client')
     if (judged.kind !== 'accepted') return refused(judged.reason)
     return await new Promise(resolve => {

@@ -16,8 +16,9 @@ export async function reserve(shard: AppendedShard, wanted: readonly Wanted[], {
   for (const { partition, rows, from } of wanted) {
     if (timeSlice.isOver) await timeSlice.next()
     const log = shard.partition(partition)!
+    if (log.endCheck !== null) await log.endCheck()
     const first = Math.max(log.logEndOffset, from)
-    if (log.refusal !== null) throw closed()
+    if (log.refusal !== null || log.endCheck !== null) throw closed()
     log.reserve(first + rows)
     firstOffsets.push([partition, first])
   }

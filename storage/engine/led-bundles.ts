@@ -12,7 +12,9 @@ import { withLeaders } from '../journal/state.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { InheritedBatches } from '../recovery/inherited-batches.ts'
 import type { LaneCheckpoints } from '../recovery/lane-checkpoints.ts'
+import { demandEndCheck, runEndChecks } from '../recovery/end-checks.ts'
 import { restoreLogs } from '../recovery/log-restoration.ts'
+import type { Restoration } from '../recovery/log-restoration.ts'
 import { recover } from '../recovery/recovery.ts'
 import type { RecoveryDependencies } from '../recovery/recovery.ts'
 import { allowsResharding } from '../recovery/resharded-transfer.ts'
@@ -230,7 +232,7 @@ export class LedBundles {
     const arriving = this.#arriving()
     const received = await this.#receive(arriving)
     const all = [...received.values()].flat()
-    const { batches, hasSkipped } = await this.#restore(all).catch((error: unknown) => {
+    const { batches, hasSkipped, unchecked } = await this.#restore(all).catch((error: unknown) => {
       for (const { id } of arriving) openShards.release(id)
       throw error
     })
@@ -247,21 +249,29 @@ export class LedBundles {
     for (const led of serving) led.status = 'serving'
     for (const shard of all) shard.phase = 'serving'
     openShards.sync({ isForced: true })
-    const unchecked = new Set(serving)
-    const checked = (shards: readonly LedShard[]): void => {
-      const done = new Set(shards)
-      const hasHops = ({ id, status }: LedBundle): boolean => status === 'serving' && journal.state.leaders.get(id)?.hops.length !== 0
-      for (const led of unchecked) {
-        if (!received.get(led)!.every(shard => done.has(shard))) continue
-        unchecked.delete(led)
-        if (hasHops(led)) settlement.add(led.id, led.epoch, received.get(led)!)
-      }
+    // The hops stay until the files and the end of each shard are checked, so that a later leader checks them otherwise.
+    const unsettled = new Map(serving.map(led => [led.id, led]))
+    const withFiles = new Set<LedShard>()
+    const settle = (bundle: BundleId): void => {
+      const led = unsettled.get(bundle)
+      if (led === undefined || !received.get(led)!.every(shard => withFiles.has(shard) && shard.endCheck === null)) return
+      unsettled.delete(bundle)
+      const hasHops = journal.state.leaders.get(bundle)?.hops.length !== 0
+      if (led.status === 'serving' && hasHops) settlement.add(bundle, led.epoch, received.get(led)!)
     }
+    const checked = (shards: readonly LedShard[]): void => {
+      for (const shard of shards) withFiles.add(shard)
+      for (const bundle of unsettled.keys()) settle(bundle)
+    }
+    const confirmed = ({ bundle }: LedShard): void => settle(bundle)
+    const behind = (shards: readonly LedShard[]): void => services.scope.spawn(() => this.#recoverAgain(shards))
+    for (const [shard, completeBeforeMs] of unchecked) demandEndCheck(shard, completeBeforeMs, services, { confirmed, behind })
     const resume = async (): Promise<void> => {
       const isUrgent = (): boolean => signal.aborted || !services.backlog.hasRoom
       const calm = wasStandby ? whenCalm(env, CALM_WAIT_MS, isUrgent).then(readAhead) : Promise.resolve()
-      await resumeTables(all, services, calm, { checked, behind: shards => services.scope.spawn(() => this.#recoverAgain(shards)) })
+      await resumeTables(all, services, calm, { checked, behind })
       services.scope.spawn(() => openShards.createMissingTables(all))
+      services.scope.spawn(() => calm.then(() => runEndChecks([...unchecked.keys()])))
     }
     const resumed = isReadOnly ? Promise.resolve() : services.scope.run(resume)
     this.#announce(serving)
@@ -291,7 +301,7 @@ export class LedBundles {
     return received
   }
 
-  async #restore(shards: readonly LedShard[]): Promise<{ readonly batches: number; readonly hasSkipped: boolean }> {
+  async #restore(shards: readonly LedShard[]): Promise<Restoration & { readonly batches: number }> {
     const { env, observer, signal } = this.#deps
     const ids = shards.map(({ id }) => id)
     const found = await retry(env, () => recover(this.#deps, ids), {
@@ -301,10 +311,10 @@ export class LedBundles {
     const states = found.map(state =>
       this.#doubted.values().some(id => state.shardIds.has(id)) ? { ...state, isComplete: false, completeBeforeMs: -Infinity } : state,
     )
-    const hasSkipped = await restoreLogs({ ...this.#deps, warn: observer.warn.bind(observer) }, shards, states)
-    if (hasSkipped && !this.#deps.isReadOnly) observer.batchesLost?.()
+    const restoration = await restoreLogs({ ...this.#deps, warn: observer.warn.bind(observer) }, shards, states, this.#doubted)
+    if (restoration.hasSkipped && !this.#deps.isReadOnly) observer.batchesLost?.()
     for (const id of ids) this.#doubted.delete(id)
-    return { batches: states.reduce((sum, { batches }) => sum + batches.length, 0), hasSkipped }
+    return { ...restoration, batches: states.reduce((sum, { batches }) => sum + batches.length, 0) }
   }
 
   #announce(changed: readonly LedBundle[]): void {

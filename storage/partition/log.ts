@@ -32,6 +32,7 @@ import type {
   AppendOptions,
   AppendOutcome,
   DurableOutcome,
+  EndCheck,
   EpochEnd,
   MarkerAppend,
   RefusedMarker,
@@ -63,6 +64,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner {
   readonly batches: BatchList
   readonly recent: RecentBatches
   readonly producers = new PartitionProducers()
+  endCheck: EndCheck | null = null
   readonly #host: PartitionHost
   #config: TopicLogConfig
   #state: 'open' | 'notLeader' | 'deleted' = 'open'
@@ -238,6 +240,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner {
   /** `memory`: the buffer of the accepted bytes, or null if the garbage collector frees it. */
   #append(judged: AcceptedBatch | RefusedAppend, nowMs: number, memory: BatchMemory | null, options: AppendOptions): AppendOutcome {
     if (this.refusal !== null) return { kind: this.refusal }
+    if (this.#isUnchecked()) return { kind: 'notLeader' }
     if (this.#host.isReadOnly) return { kind: 'readOnly' }
     if (this.#config.isMirror === true) return { kind: 'readOnly', reason: MIRROR }
     if (options.origin === 'client' && this.#host.isStuck(this.shardId)) return { kind: 'readOnly', reason: STUCK }
@@ -256,12 +259,19 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner {
 
   appendMarker(marker: TransactionMarker): MarkerAppend {
     if (this.refusal !== null) return { kind: this.refusal }
+    if (this.#isUnchecked()) return { kind: 'notLeader' }
     if (this.#host.isReadOnly || this.#config.isMirror === true) return { kind: 'readOnly' }
     const refusal = this.refusalOf(marker)
     if (refusal !== null) return refusal
     const nowMs = this.#host.env.clock.now()
     const { baseOffset, lastOffset } = this.#accept(markerBatch(marker, marker.decidedMs ?? nowMs), nowMs, null, marker)
     return { kind: 'appended', baseOffset, lastOffset }
+  }
+
+  /** Also begins the check, so that a repetition of the refused append succeeds. */
+  #isUnchecked(): boolean {
+    void this.endCheck?.()
+    return this.endCheck !== null
   }
 
   get batchBytesMax(): number {

@@ -229,6 +229,9 @@ export interface EpochEnd {
   readonly endOffset: Offset
 }
 
+/** Tries once to confirm the end of a log (`storage/recovery/end-checks.ts`). Never rejects. */
+export type EndCheck = () => Promise<void>
+
 /**
  *     [ logStart .. flushed ][ flushed .. highWatermark ][ highWatermark .. logEnd )
  *        in the Delta table     durable in lanes            accepted, not yet durable
@@ -243,6 +246,8 @@ export interface PartitionLog {
   readonly config?: Pick<TopicLogConfig, 'validation' | 'isMirror' | 'isDerived'>
   /** Whether the log's table reads stay within the memory share of their `ReadRequest.readSet`. */
   readonly usesReadSet?: boolean
+  /** While it is set, the log refuses appends as `notLeader`, because after a crash its table may have records beyond its end. */
+  readonly endCheck?: EndCheck | null
   readonly shardId: ShardId
   readonly partition: number
   readonly logStartOffset: Offset

@@ -11,7 +11,7 @@ import { retry } from '../tasks/retry.ts'
 import { TimeSlice } from '../tasks/time-slices.ts'
 import type { Incarnation, ShardId } from '../types.ts'
 import { LostOffsets } from './lost-offsets.ts'
-import { areCommitsCovered, isTableCovered } from './newest-commits.ts'
+import { areCommitsCovered, isTableAhead, isTableCovered } from './newest-commits.ts'
 import type { RecoveredState } from './recovered-state.ts'
 import { SupersededError } from './recovery.ts'
 import type { LedShard } from '../shard/led-shard.ts'
@@ -32,15 +32,23 @@ export interface LogRestorationDependencies {
   readonly warn: Warn
 }
 
+export interface Restoration {
+  /** Whether offsets were skipped because records are lost. */
+  readonly hasSkipped: boolean
+  /** The shards that need an end check (`end-checks.ts`), each with the `completeBeforeMs` of its state. */
+  readonly unchecked: ReadonlyMap<LedShard, number>
+}
+
 /**
- * Returns whether offsets were skipped because records are lost. Throws StoreErrors, and SupersededError if the tables have records of a
+ * The tables of all shards are read if one of them is `doubted`. Throws StoreErrors, and SupersededError if the tables have records of a
  * successor.
  */
 export async function restoreLogs(
   deps: LogRestorationDependencies,
   shards: readonly LedShard[],
   states: readonly RecoveredState[],
-): Promise<boolean> {
+  doubted: ReadonlySet<ShardId>,
+): Promise<Restoration> {
   const { isReadOnly, warn } = deps
   const byId = new Map(shards.map(shard => [shard.id, shard]))
   const shardsOf = ({ shardIds }: RecoveredState): LedShard[] => Array.from(shardIds, id => byId.get(id)!)
@@ -55,9 +63,14 @@ export async function restoreLogs(
     for (const shard of shardsOf(state)) shard.isTableDeferred = state.isComplete && !isReadOnly
   }
   const unproven = states.filter(state => !losses.has(state) && (!state.isComplete || !state.isPlanned || isReadOnly))
-  const readsAll = !isReadOnly && mayBeCopy(deps)
-  const read = (shard: LedShard): Promise<boolean> =>
-    readUnlessCovered(deps, shard, () => (readsAll ? -Infinity : unproven.find(({ shardIds }) => shardIds.has(shard.id))!.completeBeforeMs))
+  const readsAll = !isReadOnly && (mayBeCopy(deps) || shards.some(({ id }) => doubted.has(id)))
+  const compared = new Set<LedShard>()
+  const read = async (shard: LedShard): Promise<boolean> => {
+    const sinceMs = (): number => (readsAll ? -Infinity : unproven.find(({ shardIds }) => shardIds.has(shard.id))!.completeBeforeMs)
+    const isRead = await readUnlessCovered(deps, shard, sinceMs)
+    compared.add(shard)
+    return isRead
+  }
   // If this process only reads, the owners of the lanes may have written more meanwhile.
   if (!(await adoptTables(unproven.flatMap(shardsOf), warn, readsAll, read)) && !isReadOnly) {
     await retry(deps.env, () => deps.journal.poll())
@@ -77,7 +90,15 @@ export async function restoreLogs(
       log?.moveLogStart(offset)
     }
   }
-  return losses.size > 0
+  const unchecked = new Map<LedShard, number>()
+  for (const state of states.filter(one => one.followsCrash && !losses.has(one) && !isReadOnly))
+    for (const shard of shardsOf(state)) if (!compared.has(shard) && assignsOffsets(shard)) unchecked.set(shard, state.completeBeforeMs)
+  return { hasSkipped: losses.size > 0, unchecked }
+}
+
+/** A mirror gets the same records from its source again, at the same offsets. */
+function assignsOffsets({ record, config }: LedShard): boolean {
+  return !isAttached(record) && config.isMirror !== true
 }
 
 /** Like `shard.readTable`, but returns false and defers the table if its newest commits show that the logs lack nothing. */
@@ -152,7 +173,7 @@ export async function adoptTables(
     // Open the log of every partition, because the table may have records of a partition that the lanes do not mention.
     for (let { first: partition } = shard.partitions; readsAll && partition < shard.partitions.end; partition++) shard.partition(partition)
     if (shard.table.isLoaded) for (const log of shard.logs) log.settle(settledEnd(shard, log))
-    if (adoptFlushed(shard) !== null) isComplete = false
+    if (adoptFlushed(shard) !== null || isTableAhead(shard)) isComplete = false
   })
   return isComplete
 }

@@ -1,4 +1,4 @@
-/** Compares the newest commits of a table with the recovered logs of its shard, without loading the table (ADR 112, ADR 126). */
+/** Compares the newest commits of a table with the recovered logs of its shard, if possible without loading the table (ADR 112, ADR 126). */
 import { parseCommitInSlices } from '../delta/actions.ts'
 import type { Txn } from '../delta/actions.ts'
 import { appendedAppId, flushAppId } from '../delta/app-ids.ts'
@@ -48,7 +48,17 @@ export async function areCommitsCovered(
   return next < 0
 }
 
-function areCovered(shard: LedShard, txns: readonly Txn[]): boolean {
+/** Whether the loaded table has offsets that the logs lack, also in a partition that the lanes do not mention. */
+export function isTableAhead(shard: LedShard): boolean {
+  const { topicId, partitions, table } = shard
+  for (let partition = partitions.first; partition < partitions.end; partition++) {
+    const ends = [flushAppId, appendedAppId].map(appIdOf => table.snapshot.txn(appIdOf(topicId, partition)) ?? 0)
+    if (Math.max(...ends) > (shard.openPartition(partition)?.durableEnd ?? 0)) return true
+  }
+  return false
+}
+
+export function areCovered(shard: LedShard, txns: readonly Txn[]): boolean {
   return txns.every(txn => {
     const partition = partitionOfTxn(txn)
     const isEnd = txn.appId === flushAppId(shard.topicId, partition) || txn.appId === appendedAppId(shard.topicId, partition)

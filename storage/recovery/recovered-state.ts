@@ -23,6 +23,8 @@ export interface RecoveredState {
   readonly isComplete: boolean
   /** True if the last leader has left a transfer. Otherwise it may have written segments after its last heartbeat. */
   readonly isPlanned: boolean
+  /** True if a leader has ended without a transfer or an orderly stop, and no successor has settled the bundle since. */
+  readonly followsCrash: boolean
   /** The state has all records that were durable before this time, by the wall clocks of their leaders. -Infinity if none is known. */
   readonly completeBeforeMs: number
   /** Decoded lazily; can be iterated only once. */

@@ -116,6 +116,7 @@ class Attempt {
       shardIds,
       isComplete: sources.length > 0 && sources.every(({ isEndKnown }) => isEndKnown) && lost.length === 0,
       isPlanned: hops.at(-1)?.transfer !== undefined,
+      followsCrash: hops.some(hop => hop.transfer === undefined && this.#state.incarnations.get(hop.incarnation)!.status !== 'stopped'),
       completeBeforeMs: sources.length === 0 ? -Infinity : Math.min(...sources.map(({ checkpointMs }) => checkpointMs ?? Infinity)),
       partitions: base?.partitions(shardIds) ?? [],
       batches: batches.flat(),

@@ -76,10 +76,13 @@ async function resume(
   if (behind.length > 0) observer.behind(behind)
 }
 
-/** Returns the shards whose tables end after the offsets at which this process began to serve them. */
+/**
+ * Returns the shards whose tables end after the offsets at which this process began to serve them. Without an end check, that happens only
+ * if the clocks of brokers have misled the search in a large log (ADR 126).
+ */
 async function findBehind(shards: readonly LedShard[], recoveredEnds: LogEnds, { warn }: ShardServices): Promise<LedShard[]> {
   const behind: LedShard[] = []
-  for (const shard of shards.filter(({ table, isClosed }) => table.isLoaded && !isClosed)) {
+  for (const shard of shards.filter(({ table, isClosed, endCheck }) => table.isLoaded && !isClosed && endCheck === null)) {
     const ranges = shard.logs
       .map(log => ({
         partition: log.partition,

@@ -36,7 +36,7 @@ import { TableMaintenance } from '../maintenance/table-maintenance.ts'
 import { StoredPartitionLog } from '../partition/log.ts'
 import { TopicTransactions } from '../partition/transactions.ts'
 import type { TopicTransaction } from '../partition/transactions.ts'
-import type { TopicLogConfig } from '../partition/types.ts'
+import type { EndCheck, TopicLogConfig } from '../partition/types.ts'
 import type { TableLayout } from '../table-layout.ts'
 import type { Scope } from '../tasks/scope.ts'
 import { SingleFlight } from '../tasks/single-flight.ts'
@@ -101,6 +101,7 @@ export class LedShard implements OwningShard, RetainedShard {
   readonly #providing = new SingleFlight()
   /** The transactions that the table lacked when a split was first prepared. */
   #beforeSplit: readonly TopicTransaction[] | undefined
+  #endCheck: EndCheck | null = null
   #held: PromiseWithResolvers<void> | undefined
   #largeLog: PromiseWithResolvers<number> | undefined
   #hasLargeLog = false
@@ -178,6 +179,15 @@ export class LedShard implements OwningShard, RetainedShard {
     return this.scope.isClosed
   }
 
+  /** That of all its logs. */
+  get endCheck(): EndCheck | null {
+    return this.#endCheck
+  }
+  set endCheck(check: EndCheck | null) {
+    this.#endCheck = check
+    for (const log of this.logs) log.endCheck = check
+  }
+
   /** Whether the shard has records in the table. */
   get hasFlushed(): boolean {
     return this.logs.some(({ flushedOffset }) => flushedOffset > 0)
@@ -237,6 +247,7 @@ export class LedShard implements OwningShard, RetainedShard {
     if (known !== undefined) return known
     if (!Number.isInteger(partition) || partition < this.#partitions.first || partition >= this.#partitions.end) return null
     const log = new StoredPartitionLog(this.#services.host, this.id, partition, this.leaderEpoch, this.config, this.transactions)
+    log.endCheck = this.#endCheck
     this.#byNumber[partition] = log
     this.logs.push(log)
     if (this.#services.scope.isClosed) log.close()

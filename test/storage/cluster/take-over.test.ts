@@ -95,21 +95,47 @@ for (const known of ['no commit', 'the commit before', 'an older commit'])
     assert.doesNotMatch(successor.broker.warnings.join(), /has lost its last segments/)
   })
 
-clusterTest('if the table cannot be read at first, the loss is reported later, and the topic goes on after its end', async cluster => {
-  const { leader, successor, id } = await scene(cluster)
-  const { promise: held, resolve: release } = Promise.withResolvers<void>()
-  successor.gate = (operation, key) => {
-    if (!key.startsWith('topics/')) return undefined
-    return successor.broker.engine.bundles.statusOf(id) === 'serving' ? held : away(operation, key)
-  }
-  await loseFlushedRecords(cluster, { leader, successor, id })
-  await cluster.produce([id])
-  successor.gate = null
-  release()
-  await cluster.pass(5000)
-  assert.match(successor.broker.warnings.join(), /has lost its last segments/)
-  await cluster.produce([id])
-  const log = successor.broker.log(id)
-  assert.ok(log.highWatermark > LOST_OFFSETS_MAX)
-  await cluster.until(() => log.flushedOffset === log.highWatermark, 120_000)
-})
+for (const isLost of [true, false]) {
+  const end = isLost ? 'goes on after the end of its table' : 'goes on without a gap'
+
+  clusterTest(`after a crash, a topic takes no records while its table cannot be read, and then ${end}`, async cluster => {
+    const { leader, successor, id } = await scene(cluster)
+    successor.gate = (operation, key) => (key.startsWith('topics/') ? away(operation, key) : undefined)
+    if (isLost) await loseFlushedRecords(cluster, { leader, successor, id })
+    else cluster.crash(leader)
+    await cluster.until(() => successor.broker.engine.bundles.statusOf(id) === 'serving', 120_000)
+    assert.equal(await successor.broker.produce(id, ['early']), 'notLeader')
+    assert.match(successor.broker.warnings.join(), /takes no records after a crash/)
+    successor.gate = null
+    await cluster.produce([id])
+    const log = successor.broker.log(id)
+    assert.ok(isLost ? log.highWatermark > LOST_OFFSETS_MAX : log.highWatermark === 2)
+    await cluster.until(() => log.flushedOffset === log.highWatermark, 120_000)
+    assert.doesNotMatch(successor.broker.warnings.join(), /has lost its last segments/)
+  })
+
+  for (const next of ['a record', 'a pause', 'a move'])
+    clusterTest(`after a crash and ${next}, a topic of which the lane has no record ${end}`, async cluster => {
+      const nodes = await cluster.start(3)
+      const id = await nodes[0].createTopic()
+      await cluster.pass(5000)
+      const leader = cluster.leaderOf(id)!
+      const others = nodes.filter(node => node !== leader)
+      const { promise: held, resolve: release } = Promise.withResolvers<void>()
+      for (const node of others) node.gate = (_, key) => (key.startsWith('topics/') ? held : undefined)
+      if (isLost) await loseFlushedRecords(cluster, { leader, successor: others[0]!, id })
+      else cluster.crash(leader)
+      await cluster.until(() => others.some(({ broker }) => broker.engine.bundles.statusOf(id) === 'serving'))
+      if (next === 'a move') {
+        await cluster.pass(300_000)
+        const successor = cluster.leaderOf(id)!
+        await successor.broker.engine.bundles.move([id], others.find(node => node !== successor)!.broker.engine.incarnation)
+      }
+      release()
+      if (next === 'a pause') await cluster.until(() => others[0]!.broker.journal.state.leaders.get(id)!.hops.length === 0, 600_000)
+      await cluster.produce([id])
+      const log = cluster.leaderOf(id)!.broker.log(id)
+      assert.ok(isLost ? log.highWatermark > LOST_OFFSETS_MAX : log.highWatermark === 1)
+      await cluster.until(() => log.flushedOffset === log.highWatermark, 120_000)
+    })
+}

@@ -226,7 +226,7 @@ simulated('a dead broker commits late, and the data file of its commit is gone: 
   assert.deepEqual(await tableTexts(env, store), ['a', 'b', 'c', 'd'])
 })
 
-simulated('a commit that only a consumer finds has lost its file: the records return without a further flush', async (env, store) => {
+simulated('a commit of which the lane has no copy has lost its file: the records return without a further flush', async (env, store) => {
   const options = { ...settings.options, flushedKeptMs: 600_000 }
   const first = await mortalBroker(env, store, options)
   const topic = await first.broker.createTopic('orders')
@@ -243,8 +243,7 @@ simulated('a commit that only a consumer finds has lost its file: the records re
   second.kill()
   await deleteDataFiles(store)
   const next = await TestBroker.start(env, store, { ...settings, options })
-  await env.clock.sleep(1000)
-  await assert.rejects(textsOf(next.log(topic), 0))
+  // After a crash, every table is compared with its logs, so no consumer meets the missing file.
   await env.clock.sleep(1000)
   assert.deepEqual(await textsOf(next.log(topic), 0), ['a', 'b'])
   assert.deepEqual(await tableTexts(env, store), ['a', 'b'])

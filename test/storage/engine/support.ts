@@ -185,6 +185,7 @@ export class TestBroker {
   /** Appends one batch per text; resolves to what became of the last one. */
   async produce(topicId: string, texts: readonly string[], partition = 0): Promise<string> {
     const log = this.log(topicId, partition)
+    if (log.endCheck !== null) await log.endCheck()
     let lastOffset = -1
     for (const text of texts) {
       const outcome = log.append(batchOf([text]), { origin: 'client' })
