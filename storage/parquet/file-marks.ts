@@ -16,17 +16,13 @@ import {
 import { parsedCandidateMark, printCandidateMarks } from '../values/auto/candidate-marks.ts'
 import type { CandidateMark } from '../values/auto/candidate-types.ts'
 import { isLackMark, withFewLacks } from '../values/lack-marks.ts'
-import { createdBy, keyValueOf } from './format/footer.ts'
+import { isOwnFooter, ownValueOf } from './format/footer.ts'
 import type { ParquetFooter } from './format/footer.ts'
-import { bytesField } from './format/thrift-compact.ts'
 import { hasTemplates, typedSchemaOf } from './format/typed-reader.ts'
-
-/** Field of FileMetaData. */
-const createdByField = 6
 
 /** Returns the marks of a file's rows. A file without marks may have been written by any program. */
 export function marksOf(footer: ParquetFooter): string[] {
-  const marks = parseMarks(keyValueOf(footer, typingKey) ?? undefined)
+  const marks = parseMarks(ownValueOf(footer, typingKey) ?? undefined)
   return marks.length > 0 ? marks : [untypedMark, ...(typedSchemaOf(footer).leaves.length > 0 ? [foreignMark] : [])]
 }
 
@@ -47,8 +43,7 @@ export class FileMarks {
   addSource(footer: ParquetFooter): void {
     const marks = marksOf(footer)
     this.add(isUncounted(marks.join(' ')) ? [...marks, uncountedMark] : marks)
-    const isOurs = Buffer.from(bytesField(footer.metadata, createdByField) ?? []).toString() === createdBy
-    if (!isOurs && hasTemplates(footer) && marks.includes(untypedMark)) this.#marks.add(unmarkedMark)
+    if (!isOwnFooter(footer) && hasTemplates(footer) && marks.includes(untypedMark)) this.#marks.add(unmarkedMark)
     this.#sourceRows += footer.rows
   }
 

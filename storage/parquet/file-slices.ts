@@ -3,7 +3,7 @@
  * partition and offset, so the rows of a partition follow each other. The slices of a file are a short text, which stands in the footer of
  * the file and in its add action in the Delta log (docs/internals/FORMATS.md, "Slices").
  */
-import { keyValueOf } from './format/footer.ts'
+import { ownValueOf } from './format/footer.ts'
 import type { ParquetFooter } from './format/footer.ts'
 
 export interface FileSlice {
@@ -105,7 +105,7 @@ export function decodeSlices(text: string): readonly FileSlice[] | null {
 
 /** The slices that the footer names; null if there are none, or if they do not fit the file. */
 export function slicesIn(footer: ParquetFooter): readonly FileSlice[] | null {
-  const text = keyValueOf(footer, slicesKey)
+  const text = ownValueOf(footer, slicesKey)
   const slices = text === null ? null : decodeSlices(text)
   return slices !== null && slices.reduce((sum, { rows }) => sum + rows, 0) === footer.rows ? slices : null
 }

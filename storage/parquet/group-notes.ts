@@ -7,7 +7,7 @@ import { ParquetFormatError } from './errors.ts'
 import { pathOf, summaryOf } from './format/chunk-summary.ts'
 import { nameInFile } from './format/column-chunk.ts'
 import type { ChunkSummary, Leaf } from './format/column-chunk.ts'
-import { isOwnFooter, keyValueOf, parsedGroup } from './format/footer.ts'
+import { ownValueOf, parsedGroup } from './format/footer.ts'
 import type { ParquetFooter, RowGroup } from './format/footer.ts'
 import type { WrittenRowGroup } from './format/row-group-writer.ts'
 
@@ -80,7 +80,7 @@ export function printNote(note: GroupNote, { rows, chunks }: Described): string 
 
 /** By row group; the text is empty or missing for one without a note. */
 export function notesIn(footer: ParquetFooter): readonly string[] {
-  return (isOwnFooter(footer) ? keyValueOf(footer, notesKey)?.split(' ') : undefined) ?? []
+  return ownValueOf(footer, notesKey)?.split(' ') ?? []
 }
 
 function textOf({ leaf, bytes, dictionaryBytes, uncompressedBytes, entries, statistics: { nulls, bounds } }: ChunkSummary): string {

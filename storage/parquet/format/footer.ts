@@ -352,6 +352,14 @@ export function keyValueOf(footer: ParquetFooter, key: string): string | null {
   return value === undefined ? null : text.decode(value)
 }
 
+/**
+ * Like `keyValueOf`, but null in a file of another program. pyarrow copies the key-value metadata of its input, also into a file that has
+ * other rows, or another order.
+ */
+export function ownValueOf(footer: ParquetFooter, key: string): string | null {
+  return isOwnFooter(footer) ? keyValueOf(footer, key) : null
+}
+
 /** The field of the file's metadata that `keyValueOf` reads. */
 export function keyValueList(keyValues: ReadonlyMap<string, string>): ThriftField {
   const binary = (value: string): ThriftField => ({ type: thriftType.binary, value: new TextEncoder().encode(value) })

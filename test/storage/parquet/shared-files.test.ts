@@ -5,7 +5,8 @@ import { joinBody } from '../../../storage/objects/keys.ts'
 import type { EncodedFile } from '../../../storage/parquet/encode.ts'
 import { decodeSlices, encodeSlices, slicesKey } from '../../../storage/parquet/file-slices.ts'
 import type { FileSlice } from '../../../storage/parquet/file-slices.ts'
-import { footerOf, keyValueOf } from '../../../storage/parquet/format/footer.ts'
+import { concatenate, fileMetaData, footerBytes, footerOf, join, keyValueOf } from '../../../storage/parquet/format/footer.ts'
+import { patched, thriftType } from '../../../storage/parquet/format/thrift-compact.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { EncodeOptions } from '../../../storage/parquet/encode.ts'
 import { anyBatches, plainBatches, plainFile, plainRecords } from './sample-records.ts'
@@ -145,7 +146,6 @@ test('shared files are merged by partition, into one file or one for each block 
 
 test('rows that lie in no order are found by their columns', async () => {
   // Row groups of two files one after the other, as an OPTIMIZE leaves them, without our metadata.
-  const { join } = await import('../../../storage/parquet/format/footer.ts')
   const older = await encode(
     new Map([
       [0, plainBatches(1, 30)],
@@ -171,6 +171,22 @@ test('rows that lie in no order are found by their columns', async () => {
   )
   assert.deepEqual(await rowsOf(file, 7), plainRecords(plainBatches(2, 10, 500)))
   assert.deepEqual((await rowsOf(file, 0)).length, 60)
+})
+
+test('slices that another program has copied into a file with another order are not believed', async () => {
+  const lists = [
+    [0, plainBatches(1, 30)],
+    [7, plainBatches(1, 10, 500)],
+  ] as const
+  const { metadata } = footerOf(bytesOf(await encode(new Map(lists))))
+  const reversed = join(await Promise.all(lists.toReversed().map(async list => bytesOf(await encode(new Map([list]))))), null)
+  const copied = patched(footerOf(reversed).metadata, {
+    [fileMetaData.keyValues]: metadata.get(fileMetaData.keyValues)!,
+    [fileMetaData.createdBy]: { type: thriftType.binary, value: Buffer.from('parquet-cpp-arrow version 21.0.0') },
+  })
+  const file = concatenate([reversed, ...footerBytes(copied)])
+  assert.notEqual(keyValueOf(footerOf(file), slicesKey), null)
+  for (const [partition, batches] of lists) assert.deepEqual(await rowsOf(file, partition), plainRecords(batches))
 })
 
 test('a partition is read from small parts of a shared file', async () => {
