@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import type { DeltaField } from '../../storage/delta/schema.ts'
 import type { Clock } from '../../storage/env.ts'
+import { proxiedFetch } from '../runtime/proxied-fetch.ts'
 import { CatalogError, REQUEST_TIMEOUT_MS } from './catalog.ts'
 import type { Catalog, Entry, FoundEntry, TableEntry } from './catalog.ts'
 import { sqlType } from './entries.ts'
@@ -187,7 +188,7 @@ export class UnityCatalog implements Catalog {
   async #fetch(path: string, init: RequestInit): Promise<Answer> {
     try {
       const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)])
-      const response = await fetch(this.#server + path, { ...init, redirect: 'manual', signal })
+      const response = await proxiedFetch(this.#server + path, { ...init, signal })
       const chunks: Uint8Array[] = []
       let bytes = 0
       for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {

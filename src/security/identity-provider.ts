@@ -4,6 +4,7 @@
  */
 import * as oidc from 'openid-client'
 import type { Clock } from '../../storage/env.ts'
+import { proxiedFetch } from '../runtime/proxied-fetch.ts'
 import type { TokenVerifier } from './oauth-tokens.ts'
 
 export interface ProviderOptions {
@@ -169,7 +170,8 @@ export class IdentityProvider {
     const { issuer, clientId, clientSecret, clock } = this.#options
     const known = this.#discoveries.get(method)
     if (known !== undefined && clock.monotonic() < known.untilMs) return known.client
-    const options = { timeout: TIMEOUT_SECONDS, execute: issuer.startsWith('http:') ? [oidc.allowInsecureRequests] : [] }
+    const execute = issuer.startsWith('http:') ? [oidc.allowInsecureRequests] : []
+    const options = { timeout: TIMEOUT_SECONDS, execute, [oidc.customFetch]: proxiedFetch }
     const discovery = oidc.discovery(new URL(issuer), clientId, undefined, authentication(clientSecret, method), options)
     const client = discovery.catch((error: unknown) => {
       this.#discoveries.delete(method)

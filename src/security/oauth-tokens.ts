@@ -1,6 +1,6 @@
 /** Checks the tokens (JWT) of OAUTHBEARER clients against the keys of an authorization server (JWKS). */
-import { UnsecuredJWT, errors, jwtVerify } from 'jose'
-import type { JWTPayload, JWTVerifyGetKey } from 'jose'
+import { UnsecuredJWT, errors } from 'jose'
+import type { JWTPayload } from 'jose'
 import type { Clock } from '../../storage/env.ts'
 import type { Config } from '../config/settings.ts'
 import { KeySet } from './key-set.ts'
@@ -44,12 +44,13 @@ export function tokenVerifier(settings: TokenSettings, clock: Clock, log: KeySet
       currentDate: new Date(clock.now()),
     }
     try {
-      const { payload } = keys === null ? UnsecuredJWT.decode(token, options) : await jwtVerify(token, keys, options)
-      return accepted(payload, userClaim)
+      const verified = keys === null ? UnsecuredJWT.decode(token, options) : await keys.verify(token, options)
+      if (verified === null) return { kind: 'refused', reason: 'The token cannot be checked now', isTransient: true }
+      return accepted(verified.payload, userClaim)
     } catch (error) {
+      if (!(error instanceof errors.JOSEError)) throw error
       // The messages of the library name the claim or the step that failed, and nothing of the token.
-      if (error instanceof errors.JOSEError) return { kind: 'refused', reason: `The token is not valid: ${error.message}` }
-      return { kind: 'refused', reason: 'The token cannot be checked now', isTransient: true }
+      return { kind: 'refused', reason: `The token is not valid: ${error.message}` }
     }
   }
 }
@@ -66,8 +67,8 @@ function accepted(payload: JWTPayload, userClaim: string): VerifiedToken {
   return { kind: 'verified', user, expiresMs: payload.exp! * 1000 }
 }
 
-function keySet(settings: TokenSettings, clock: Clock, log: KeySetOptions['log']): JWTVerifyGetKey {
+function keySet(settings: TokenSettings, clock: Clock, log: KeySetOptions['log']): KeySet {
   const url = URL.parse(settings['sasl.oauthbearer.jwks.endpoint.url'])
   if (url === null) throw new SecuritySettingError('OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url')
-  return new KeySet({ url, refreshMs: settings['sasl.oauthbearer.jwks.endpoint.refresh.ms'], clock, log }).keyFor
+  return new KeySet({ url, refreshMs: settings['sasl.oauthbearer.jwks.endpoint.refresh.ms'], clock, log })
 }

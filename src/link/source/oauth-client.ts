@@ -5,6 +5,7 @@ import { z } from 'zod'
 import type { Clock } from '../../../storage/env.ts'
 import { jsonOrUndefined } from '../../../storage/json/json-or-undefined.ts'
 import type { Token } from '../../../storage/objects/bucket/credential-cache.ts'
+import { proxyFor } from '../../../storage/objects/http/route.ts'
 import { readTextFile } from '../../config/text-file.ts'
 import { ISSUE_MS } from './issued-credentials.ts'
 import type { Issuer } from './issued-credentials.ts'
@@ -106,8 +107,10 @@ function tokenIn(path: string, clock: Clock): Token {
 
 /** Follows no redirect. `body` is undefined if it is not JSON. */
 async function post(url: URL, headers: Record<string, string>, form: string, tls: TlsOptions): Promise<{ status: number; body: unknown }> {
-  const { Agent, request } = await import('undici')
-  const dispatcher = new Agent({ connect: tls as Omit<TlsOptions, 'port' | 'timeout'>, maxResponseSize: FILE_BYTES_MAX })
+  const { Agent, ProxyAgent, request } = await import('undici')
+  const [connect, uri] = [tls as Omit<TlsOptions, 'port' | 'timeout'>, proxyFor(url, process.env)?.href]
+  const limit = { maxResponseSize: FILE_BYTES_MAX }
+  const dispatcher = uri === undefined ? new Agent({ connect, ...limit }) : new ProxyAgent({ uri, requestTls: connect, ...limit })
   const signal = AbortSignal.timeout(ISSUE_MS)
   const { statusCode, body } = await request(url, { method: 'POST', headers, body: form, reset: true, dispatcher, signal })
   return { status: statusCode, body: jsonOrUndefined(await body.text()) }
