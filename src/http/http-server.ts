@@ -2,6 +2,7 @@
  * The server of the HTTP port. It hands each request to the gate (`gate/gate.ts`), which authenticates, limits and routes it, together with
  * the service that owns the request's path.
  */
+import { lookup } from 'node:dns/promises'
 import type { Server, Socket } from 'node:net'
 import { fastify } from 'fastify'
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -44,7 +45,9 @@ export async function startHttpServer(options: HttpOptions): Promise<HttpServer>
   }
   pace(app.server, certificates === null ? 'connection' : 'secureConnection', gate)
   app.server.on('connection', (socket: Socket) => gate.connections.accept(socket))
-  await app.listen({ host: address.host, port: address.port })
+  // For the name localhost, fastify would open a second server, whose connections would bypass the two hooks above.
+  const host = address.host === 'localhost' ? (await lookup(address.host)).address : address.host
+  await app.listen({ host, port: address.port })
   const bound = app.server.address()
   const port = typeof bound === 'object' && bound !== null ? bound.port : address.port
   return {

@@ -13,6 +13,8 @@ export function collectProcessMetrics(registry: Registry): void {
 function processRegistry(): Registry {
   const registry = new Registry()
   collectDefaultMetrics({ register: registry })
+  // These are gauges, and only counters may end in `_total`. Each is the sum of the gauge without that ending.
+  for (const kind of ['handles', 'requests', 'resources']) registry.removeSingleMetric(`nodejs_active_${kind}_total`)
   const busy: Counter = new Counter({
     name: 'bayou_main_thread_busy_seconds_total',
     help: 'Time that the main thread spent busy rather than waiting for events',

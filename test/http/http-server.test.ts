@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import dns from 'node:dns'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -28,9 +29,10 @@ async function start(
   t: TestContext,
   source: Partial<HttpSource> = {},
   metrics = new Metrics({ process: false }),
+  host = '127.0.0.1',
 ): Promise<(path: string) => Promise<Response>> {
   const server = await openHttp({
-    config: defaultConfig({ http: { host: '127.0.0.1', port: 0 } }),
+    config: defaultConfig({ http: { host, port: 0 } }),
     clock: realEnv.clock,
     source: {
       notReady: () => null,
@@ -46,7 +48,7 @@ async function start(
   })
   assert.ok(server !== null)
   t.after(() => server.close())
-  return path => fetch(`http://127.0.0.1:${server.address.port}${path}`)
+  return path => fetch(`http://${host}:${server.address.port}${path}`)
 }
 
 test('pipelined requests are worked on one at a time, and all are answered', async t => {
@@ -174,4 +176,23 @@ test('a port that is in use is an error with the code of the system', async t =>
     broker: () => null,
   }
   await assert.rejects(openHttp(options), { code: 'EADDRINUSE' })
+})
+
+test('if localhost has two addresses, each answers or refuses the connection', async t => {
+  const all = [
+    { address: '127.0.0.1', family: 4 },
+    { address: '::1', family: 6 },
+  ]
+  const { lookup } = dns
+  t.mock.method(dns, 'lookup', (host, options, done = options) =>
+    host === 'localhost' && options?.all === true ? done(null, all) : lookup(host, options, done),
+  )
+  const { port } = new URL((await (await start(t, {}, undefined, 'localhost'))('/health/live')).url)
+  for (const host of ['127.0.0.1', '[::1]']) {
+    const outcome = await fetch(`http://${host}:${port}/health/live`, { signal: AbortSignal.timeout(20_000) }).then(
+      ({ status }) => status,
+      error => error.cause?.syscall,
+    )
+    assert.ok(outcome === 200 || outcome === 'connect', host)
+  }
 })

@@ -15,3 +15,9 @@ test('the load of the main thread counts the time in which it worked, once', asy
   const grown = (await busy()) - before
   assert.ok(grown >= 0.05 && grown <= (performance.now() - startMs) / 1000, String(grown))
 })
+
+test('only counters end in _total', async () => {
+  const registry = new Registry()
+  collectProcessMetrics(registry)
+  assert.deepEqual((await registry.metrics()).match(/^# TYPE \w+_total (?!counter).*/gm), null)
+})
