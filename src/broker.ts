@@ -210,7 +210,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   const background = new Scope(env.clock)
   const stopping = background.signal
   const scheduledBackups = backups?.scheduledBackups(broker, storage.store, stopping) ?? null
-  const checks = startStoreMonitor(parts, storage, lanes, ({ id: code, message: reason }) => {
+  const checks = startStoreMonitor(parts, storage, ({ id: code, message: reason }) => {
     state.notReady = `halted: ${reason}`
     log.error({ code, reason }, 'halted: the store is not safe; nothing is acknowledged until the broker is restarted')
     // The HTTP port stays open, so that the doctor, the console and the metrics tell why.

@@ -10,6 +10,7 @@ import { StoreError } from '../../storage/objects/object-store.ts'
 import { findCause } from '../../storage/tasks/find-cause.ts'
 import { ConfigError } from '../config/load.ts'
 import type { Config, SettingName } from '../config/settings.ts'
+import { ExpiringStoreError } from '../doctor/monitor/expiry-guard.ts'
 import { endpointRemedy, storeAdvice } from '../doctor/store-advice.ts'
 import { FoundSilentError } from '../wiring/open-member.ts'
 import { SecuritySettingError } from '../security/setting-error.ts'
@@ -30,7 +31,7 @@ export function explain(error: unknown, config: Config, nameOf: (setting: Settin
   }
   if (error instanceof LaneStoreError) return `the store of the write-ahead log cannot be used: ${sentence(error.message)}`
   if (error instanceof SecuritySettingError) return `the settings for security cannot be used: ${error.message}`
-  if (error instanceof FoundSilentError || error instanceof ConfigError) return error.message
+  if (error instanceof FoundSilentError || error instanceof ConfigError || error instanceof ExpiringStoreError) return error.message
   if (error instanceof AddressTakenError)
     return `${error.message}: give each broker its own with ${nameOf('advertise')} or advertised.listeners`
   if (error instanceof OldBrokerError)

@@ -9,7 +9,6 @@ import { giveUpWindows } from '../../storage/maintenance/keeping.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { metered } from '../../storage/objects/metered-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
-import type { LaneStores } from '../../storage/recovery/lane-stores.ts'
 import { Scope } from '../../storage/tasks/scope.ts'
 import { within } from '../../storage/tasks/timeout.ts'
 import type { Incarnation } from '../../storage/types.ts'
@@ -19,9 +18,9 @@ import {
   guaranteesCheck,
   journalCheck,
   replicationCheck,
-  rulesCheck,
   spaceCheck,
   storeFindings,
+  versioningCheck,
 } from '../doctor/monitor/checks.ts'
 import { StoreMonitor } from '../doctor/monitor/store-monitor.ts'
 import type { StoreCheck } from '../doctor/monitor/store-monitor.ts'
@@ -37,8 +36,7 @@ export interface RunningStoreMonitor {
 
 export function startStoreMonitor(
   { env, log, metrics, store: main, providers }: BrokerParts,
-  { engine, journal, store, watched, schemas }: Storage,
-  lanes: LaneStores,
+  { engine, journal, store, watched, schemas, written, expiry }: Storage,
   halt: (finding: Finding) => void,
 ): RunningStoreMonitor {
   const { clock } = env
@@ -60,11 +58,6 @@ export function startStoreMonitor(
       recoveries: () => bucketOf(one)?.signs.recoveries ?? 0,
       brokers,
     })
-  const ownLanes = lanes.opened.filter(({ description }) => description === lanes.own?.description)
-  const stores: (readonly [ObjectStore, string])[] = [
-    [main, 'store'],
-    ...ownLanes.map(one => [one, `lane store ${one.description}`] as const),
-  ]
   const isFull = (): boolean => journal.isStoreFull || watched.refusal?.error.kind === 'full'
   let roomAtMs = -Infinity
   const makeRoom = async (): Promise<void> => {
@@ -76,10 +69,10 @@ export function startStoreMonitor(
   }
   monitor.start([
     spaceCheck(isFull, clock, () => scope.spawn(makeRoom)),
-
+    expiry,
     clockCheck(main, `broker ${brokerId}`),
-    ...stores.flatMap(([one, subject]) => [rulesCheck(counted(one), subject), replicationCheck(one, subject, clock)]),
-    ...(engine.isReadOnly ? [] : [ofJournal, ...stores.map(named => guaranteesOf(...named))]),
+    ...written.flatMap(([one, subject]) => [versioningCheck(counted(one), subject), replicationCheck(one, subject, clock)]),
+    ...(engine.isReadOnly ? [] : [ofJournal, ...written.map(named => guaranteesOf(...named))]),
   ])
   const gauge: Gauge<'code' | 'severity'> = new Gauge({
     name: 'bayou_store_findings',

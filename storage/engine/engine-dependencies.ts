@@ -122,4 +122,6 @@ export interface EngineDependencies {
   readonly onRegistered?: (lane: LaneId) => void | Promise<void>
   /** Called once when another process has taken over: nothing is acknowledged any more. */
   readonly onFenced: (reason: string) => void
+  /** Returns a reason while no topic may take records from clients. Reads and the records of coordinators go on. */
+  readonly recordRefusal?: () => string | null
 }

@@ -67,6 +67,9 @@ import { LockedSegments } from './locked-segments.ts'
 import { announceServing, announceStop, nodeIdOf, reasonToEnd, register } from './membership.ts'
 import { createServices } from './services.ts'
 
+const STUCK =
+  'the table of the topic cannot take records, or a transaction is open for long, and too many batches wait for that: see the log of the broker'
+
 /** After a checkpoint that took t ms, the next one waits for this many times t, so that checkpoints take at most 5 % of the time. */
 const CHECKPOINT_RESTS = 20
 const CHECKPOINT_REST_MAX_MS = 30_000
@@ -461,8 +464,8 @@ export class StorageEngine implements PartitionHost {
     if (!this.#writer.append(batch)) queueMicrotask(() => batch.failed('fenced'))
   }
 
-  isStuck(shardId: ShardId): boolean {
-    return this.#backlog.isStuck(shardId)
+  recordRefusal(shardId: ShardId): string | null {
+    return this.#deps.recordRefusal?.() ?? (this.#backlog.isStuck(shardId) ? STUCK : null)
   }
 
   batchDurable(log: StoredPartitionLog, bytes: number, lane: LaneId, seq: LogVersion, weight: number, rows: number): void {

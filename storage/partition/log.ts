@@ -48,9 +48,6 @@ import { LogWaiters } from './waiters.ts'
 
 const NO_TRANSACTIONS: readonly never[] = []
 
-const STUCK =
-  'the table of the topic cannot take records, or a transaction is open for long, and too many batches wait for that: see the log of the broker'
-
 const MIRROR = 'the topic is a mirror, and takes only the records of its source'
 
 export type PartitionHost = HostOf<StoredPartitionLog>
@@ -243,7 +240,8 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner {
     if (this.#isUnchecked()) return { kind: 'notLeader' }
     if (this.#host.isReadOnly) return { kind: 'readOnly' }
     if (this.#config.isMirror === true) return { kind: 'readOnly', reason: MIRROR }
-    if (options.origin === 'client' && this.#host.isStuck(this.shardId)) return { kind: 'readOnly', reason: STUCK }
+    const reason = options.origin === 'client' ? this.#host.recordRefusal(this.shardId) : null
+    if (reason !== null) return { kind: 'readOnly', reason }
     if (judged.kind !== 'accepted') return judged
     const excess = this.excessOf(judged.bytes)
     if (excess !== null) return { kind: 'tooLarge', reason: excess }

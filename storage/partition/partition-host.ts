@@ -14,8 +14,8 @@ export interface HostOf<Log> extends ReadHost {
   readonly isReadOnly: boolean
   /** The store is known to take no larger batch. */
   readonly batchBytesMax?: number
-  /** Too many batches of the topic wait for a table that cannot be written: clients cannot append more. */
-  isStuck(shardId: ShardId): boolean
+  /** Why clients cannot append now, for example because too many batches wait for the table; null if they can. */
+  recordRefusal(shardId: ShardId): string | null
   /** Puts an accepted batch into the open segment of the lane. */
   submit(batch: PendingBatch): void
   /** A batch of this size has become durable in segment `seq` of the lane. */

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { loadConfig } from '../../src/config/load.ts'
 import { noProviders } from '../../src/cost/providers.ts'
-import { checkRules } from '../../src/doctor/bucket.ts'
+import { checkVersioning } from '../../src/doctor/bucket.ts'
+import { checkExpiry } from '../../src/doctor/expiry.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import { openStoreStack } from '../../src/wiring/open-store-stack.ts'
 import { BucketStore } from '../../storage/objects/bucket/bucket-store.ts'
@@ -77,7 +78,8 @@ test('requests for the rules and versions of a bucket are counted too', async ()
     return new BucketStore(service, '', { root: 's3://bucket/', endpoint: 'memory' }, bucketEnv)
   })
   store.inner.signs.hasVersionIds = true
-  const ask = () => Promise.allSettled([checkRules(store), store.deletionRules([]), store.inner.deleteVersions('topics/a/')])
+  const ask = () =>
+    Promise.allSettled([checkExpiry(store, 0), checkVersioning(store), store.deletionRules([]), store.inner.deleteVersions('topics/a/')])
   bucket.refusals = 4
   await env.run(ask())
   await env.run(ask())

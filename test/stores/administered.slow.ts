@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startMinio } from '../../scripts/minio.ts'
 import { variablesFor } from '../../scripts/s3-bucket.ts'
-import { checkRules } from '../../src/doctor/bucket.ts'
+import { checkVersioning } from '../../src/doctor/bucket.ts'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { openBucket } from '../../storage/objects/open-store.ts'
 import { laneMessageKey } from '../../storage/paths.ts'
@@ -111,7 +111,7 @@ test('a key that is overwritten keeps few versions, other keys keep all, and Obj
   await locked.delete([message])
   assert.equal(await locked.head(message), null)
   await eventually('a refusal', () => locked.put(keys[1]!, []).then(() => locked.pruningRefusal), 30_000)
-  assert.match(JSON.stringify(await checkRules(locked)), /"warning"[^}]*frequently overwritten objects cannot be deleted/)
+  assert.match(JSON.stringify(await checkVersioning(locked)), /"warning"[^}]*frequently overwritten objects cannot be deleted/)
 })
 
 test('at its quota, a bucket with versions is emptied by commands, also after a restart, and writes resume', { skip }, async t => {

@@ -7,7 +7,7 @@ import { RaceProbe, conditionHint, confirmingPauseMs } from '../../../storage/ob
 import type { SchemaLog } from '../../../storage/schemas/schema-log.ts'
 import type { Incarnation } from '../../../storage/types.ts'
 import { FULL_STORE_ADVICE, NO_SPACE } from '../../metadata/change.ts'
-import { checkClock, checkReplication, checkRules } from '../bucket.ts'
+import { checkClock, checkReplication, checkVersioning } from '../bucket.ts'
 import { sentence } from '../finding.ts'
 import type { StoreCheck, StoreFinding } from './store-monitor.ts'
 
@@ -24,7 +24,7 @@ export const storeFindings = {
 
 const MINUTE_MS = 60_000
 /** Checks keep out of the first seconds of a start or a failover. */
-const SETTLED_MS = 5000
+export const SETTLED_MS = 5000
 const JOURNAL_MS = 25_000
 /** The newest broker also lists the journal at each second check. A listing costs as much as twelve reads. */
 const GAPS_MS = 1.5 * JOURNAL_MS
@@ -35,7 +35,7 @@ const REWRITTEN_MS = 1440 * MINUTE_MS
 const FULL_MS = 15_000
 /** A site that has taken over keeps its replicas for good, so only younger ones are a warning. */
 const REPLICA_MS = 1440 * MINUTE_MS
-const RULES_MS = 30 * MINUTE_MS
+export const RULES_MS = 30 * MINUTE_MS
 /** The average time between two probes in a cluster, whatever its size. */
 const PROBE_MS = 30 * MINUTE_MS
 /** The pause after a probe. It doubles while failures of the store ask for one probe after the other. */
@@ -108,13 +108,13 @@ export function journalCheck({ audit, schemas, clock, own, brokers, isStopping }
   }
 }
 
-export function rulesCheck(store: ObjectStore, subject: string): StoreCheck {
+export function versioningCheck(store: ObjectStore, subject: string): StoreCheck {
   let hasRun = false
   return {
     freshMs: 10_000,
     isDue: sinceMs => sinceMs >= (hasRun ? RULES_MS : SETTLED_MS),
     async run() {
-      const findings = await checkRules(store)
+      const findings = await checkVersioning(store)
       hasRun = true
       return findings.map(finding => ({ ...finding, subject }))
     },

@@ -202,7 +202,7 @@ export class Fetcher {
     const hasRoom =
       engine.appends.isOpen || (await new Promise<boolean>(resolve => engine.appends.wait(ROOM_WAIT_MS, scope.signal, resolve)))
     if (!this.#isCurrent(stretch)) return
-    if (!hasRoom || engine.isStuck(log.shardId))
+    if (!hasRoom || engine.recordRefusal(log.shardId) !== null)
       return this.#owner.failed(partition, "the object store or the topic's table is not accepting records")
     await copyFetched(log, fetched, {
       producerIdBase: link().producerIdBase,

@@ -45,7 +45,7 @@ export interface BatchInLane {
 /** Plays the lane: what is submitted becomes durable when the test says so, one segment per call of `settle`. */
 export class TestHost implements PartitionHost {
   readonly isReadOnly = false
-  readonly isStuck = (): boolean => false
+  readonly recordRefusal = (): null => null
   readonly env = new SimEnv(1)
   readonly cache: HotCache
   readonly cold = new TestTable()

@@ -23,7 +23,7 @@ function logWithoutTimeLimits(): StoredPartitionLog {
   const host: PartitionHost = {
     isReadOnly: false,
     retainedLane: null,
-    isStuck: () => false,
+    recordRefusal: () => null,
     env: testEnv(1n),
     cache: new HotCache(1024 * 1024),
     submit: () => undefined,
