@@ -68,6 +68,7 @@ class World {
   /** The erased user has the lowest name, so that it is in the statistics of files. */
   async write(user: string): Promise<void> {
     const log = this.scene.log(0)
+    if (log.endCheck !== null) await log.endCheck()
     const users = [user, 'other']
     const values = users.map((name, n) => JSON.stringify({ user: name, n }))
     const records = users.map((name, at) => ({ timestamp: 1, key: Buffer.from(name), value: Buffer.from(values[at]!) }))

@@ -22,6 +22,7 @@ export function simulated(title: string, body: (env: SimEnv) => Promise<void>): 
 
 export async function send(broker: TestBroker, topicId: string, ...pairs: [key: string | Buffer, value: string | null][]) {
   const log = broker.log(topicId)
+  if (log.endCheck !== null) await log.endCheck()
   const records = pairs.map(([key, value]) => ({ timestamp: 1, key: Buffer.from(key), value: value === null ? null : Buffer.from(value) }))
   assert.equal(log.append(encodeBatch({ baseOffset: 0, records }), { origin: 'client' }).kind, 'appended')
   assert.equal(await new Promise(resolve => log.whenDurable(log.logEndOffset - 1, resolve)), 'durable')

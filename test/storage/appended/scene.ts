@@ -133,6 +133,7 @@ export class Scene {
     await broker.engine.bundles.move([this.topic], this.broker.engine.incarnation)
     await this.broker.journal.poll()
     while (this.broker.engine.shard(this.topic) === null) await this.pass(1)
+    await this.broker.endsChecked()
     this.startConsumers()
   }
 
@@ -141,6 +142,7 @@ export class Scene {
     const faults = new FaultyStore(this.store, this.env, [slowStore])
     const options = { ...this.#settings.options, nodeId: 1 + this.chosen + this.#moves }
     const broker = await TestBroker.start(process, process.store(faults), { ...this.#settings, options })
+    await broker.endsChecked()
     return (this.nodes[this.chosen] = { broker, process, faults })
   }
 
@@ -158,6 +160,7 @@ export class Scene {
   /** Resolves when the record is durable. */
   async produce(id: string, partition: number): Promise<void> {
     const log = this.log(partition)
+    if (log.endCheck !== null) await log.endCheck()
     append(log, batchOf([id]))
     assert.equal(await new Promise(resolve => log.whenDurable(log.logEndOffset - 1, resolve)), 'durable')
   }

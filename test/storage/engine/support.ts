@@ -182,6 +182,12 @@ export class TestBroker {
     return log
   }
 
+  /** Waits as the first record of each topic does after a crash. For tests that append to the logs directly. */
+  async endsChecked(): Promise<this> {
+    await Promise.all(this.engine.storedShards().map(async shard => await shard.endCheck?.()))
+    return this
+  }
+
   /** Appends one batch per text; resolves to what became of the last one. */
   async produce(topicId: string, texts: readonly string[], partition = 0): Promise<string> {
     const log = this.log(topicId, partition)

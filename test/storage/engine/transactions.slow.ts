@@ -108,7 +108,7 @@ class Script {
           ? {}
           : { laneRetention: { bytesMax: env.below(20_000), ageMaxMs: 3_600_000, requestBytesMin: 1 + env.below(100), cacheBytes: 2000 } }),
       },
-    })
+    }).then(broker => broker.endsChecked())
   }
 
   #log(partition: number): StoredPartitionLog {

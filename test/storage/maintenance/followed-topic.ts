@@ -60,7 +60,9 @@ export class FollowedTopic {
     const maintenance = { mergesFiles: true, parquetCompression: 'none', sweepEveryMs: 7 * DAY, ...kept, ...own } as const
     const options = { maintenance, retentionCheckIntervalMs: HOUR / 4 }
     this.broker = await this.env.run(
-      TestBroker.start(this.env, this.store, { retention: { ms: 7 * DAY, bytes: -1 }, ...config, options, gate }),
+      TestBroker.start(this.env, this.store, { retention: { ms: 7 * DAY, bytes: -1 }, ...config, options, gate }).then(broker =>
+        broker.endsChecked(),
+      ),
     )
   }
 
