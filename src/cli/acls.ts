@@ -20,7 +20,7 @@ interface Options {
   readonly cluster?: boolean
   readonly prefixed?: boolean
   readonly deny?: boolean
-  readonly host?: string
+  readonly host?: readonly string[]
 }
 
 export function acls(command: Command, cli: Cli): void {
@@ -40,9 +40,9 @@ export function acls(command: Command, cli: Cli): void {
       .option('--cluster', 'select the cluster resource')
       .option('--prefixed', 'use prefixed ACLs, which treat resource names as prefixes')
       .option('--deny', 'use DENY ACLs instead of ALLOW ACLs')
-      .option('--host <address>', 'client IP address or network that the ACL applies to')
+      .option('--host <address>', 'client IP address or network that the ACL applies to (repeatable)', repeated)
   onBroker(sub('list', 'list the ACLs that match the options').alias('ls'), cli, list)
-  onBroker(sub('create', 'create an ACL for each combination of principal, operation and resource'), cli, create)
+  onBroker(sub('create', 'create an ACL for each combination of principal, operation, resource and host'), cli, create)
   onBroker(sub('delete', 'delete the ACLs that match the options').option(...yesOption), cli, remove)
 }
 
@@ -65,14 +65,14 @@ async function create({ api, terminal, show }: Session, options: Options): Promi
       `the principal "${typed}" would match no client: its type is ${typed.split(':')[0]}, but all clients have the type User`,
       `If this is a username, pass --principal User:${typed}`,
     )
-  const shared = {
-    permission: options.deny === true ? 'DENY' : 'ALLOW',
-    host: options.host ?? wildcard,
-  } as const
+  const permission = options.deny === true ? 'DENY' : 'ALLOW'
+  const hosts = options.host ?? [wildcard]
   const made = resources.flatMap(([resourceType, resourceName]) => {
     const patternType = options.prefixed === true && resourceType !== 'CLUSTER' ? 'PREFIXED' : 'LITERAL'
     return principals.flatMap(principal =>
-      allowed.map((operation): AclBinding => ({ principal, operation, resourceType, resourceName, patternType, ...shared })),
+      allowed.flatMap(operation =>
+        hosts.map((host): AclBinding => ({ principal, operation, resourceType, resourceName, patternType, permission, host })),
+      ),
     )
   })
   await api.call('POST /acls', { acls: made })
@@ -106,7 +106,7 @@ async function matching({ api }: Session, options: Options): Promise<AclBinding[
       (resources.length === 0 || resources.some(([type, name]) => type === acl.resourceType && name === acl.resourceName)) &&
       (prefixed !== true || acl.patternType === 'PREFIXED') &&
       (deny !== true || acl.permission === 'DENY') &&
-      (host === undefined || acl.host === host),
+      (host === undefined || host.includes(acl.host)),
   )
 }
 

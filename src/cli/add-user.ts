@@ -9,10 +9,11 @@ import { wake } from '../cluster/wake.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { printable } from '../config/printable.ts'
 import { storeOptions } from '../config/store-settings.ts'
+import { ApiError } from '../http/api/contract/api-error.ts'
 import { realEnv } from '../runtime/real-env.ts'
 import { scramMechanisms } from '../security/scram.ts'
 import { exitCodes } from './exit-codes.ts'
-import { exitCodeOf } from './failure.ts'
+import { exitCodeOf, usageError } from './failure.ts'
 import type { NewUser } from './host.ts'
 import { aclsForEverything } from './super-user.ts'
 import { Terminal } from './terminal/terminal.ts'
@@ -21,14 +22,14 @@ import { Terminal } from './terminal/terminal.ts'
 export function addUser(loaded: LoadedConfig, user: NewUser): Promise<number> {
   return exitCodeOf(
     () => add(loaded, user),
-    false,
+    user.json,
     text => process.stderr.write(text),
   )
 }
 
 async function add({ config }: LoadedConfig, { name, password, isSuper, json }: NewUser): Promise<number> {
   const secret = password ?? (await new Terminal(process, process.env).secret('Password: '))
-  if (secret === '') return failed('the password is empty; pass --password, or provide it on standard input', exitCodes.badSettings)
+  if (secret === '') throw usageError('the password is empty; pass --password, or provide it on standard input')
   try {
     const store = await openStore(config.store, realEnv, storeOptions(config))
     const journal = await Journal.open(store, realEnv)
@@ -40,9 +41,9 @@ async function add({ config }: LoadedConfig, { name, password, isSuper, json }: 
         credential: await credentialOf(mechanism, secret),
       }))
       const problem = (await users.alter(await Promise.all(credentials))).get(name)
-      if (problem !== undefined) return failed(problem.message, exitCodes.failed)
+      if (problem !== undefined) throw failure(problem.message)
       const refusal = isSuper ? await new AclStore(journal, realEnv.clock).create(aclsForEverything(name)) : null
-      if (refusal !== null) return failed(refusal.message, exitCodes.failed)
+      if (refusal !== null) throw failure(refusal.message)
       await wake(liveIncarnations(journal.state)[0]?.endpoints ?? [])
     } finally {
       await journal.close()
@@ -50,7 +51,7 @@ async function add({ config }: LoadedConfig, { name, password, isSuper, json }: 
     }
   } catch (error) {
     if (!(error instanceof StoreError)) throw error
-    return failed(`cannot access the store: ${error.message}`, exitCodes.failed)
+    throw failure(`cannot access the store: ${error.message}`)
   }
   process.stdout.write(
     `${printable(json ? JSON.stringify({ user: name, store: config.store }) : `saved user ${name} in ${config.store}`)}\n`,
@@ -58,7 +59,6 @@ async function add({ config }: LoadedConfig, { name, password, isSuper, json }: 
   return exitCodes.ok
 }
 
-function failed(message: string, exitCode: number): number {
-  process.stderr.write(`bayou: ${printable(message)}\n`)
-  return exitCode
+function failure(message: string): ApiError {
+  return new ApiError(500, 'USER_NOT_SAVED', message)
 }

@@ -1,6 +1,7 @@
 /** Parsers for the values of options. */
-import { InvalidArgumentError } from 'commander'
-import type { Argument, Command, Option } from 'commander'
+import type { EventEmitter } from 'node:events'
+import { InvalidArgumentError, Option } from 'commander'
+import type { Argument, Command } from 'commander'
 
 /** Lets an argument begin with a SQL comment (`--`), which would otherwise be parsed as an option. */
 export function acceptSqlComments(command: Command): void {
@@ -22,25 +23,67 @@ export function wholeNumber(text: string): number {
   return Number(text)
 }
 
-/** For an option that may be repeated. */
-export function repeated(text: string, earlier: readonly string[] = []): string[] {
-  return [...earlier, text]
+type Collector<T> = (text: string, earlier?: readonly T[]) => T[]
+const collectors = new WeakSet<object>()
+
+/** Returns the parser of an option that may be repeated. `parse` returns the items of one value. */
+export function repeatable<T>(parse: (text: string, earlier: readonly T[]) => T[]): Collector<T> {
+  const collect: Collector<T> = (text, earlier = []) => [...earlier, ...parse(text, earlier)]
+  collectors.add(collect)
+  return collect
 }
+
+/** A parser that lets a later value replace an earlier one, for the options that `refuseRepeats` shall leave alone. */
+export function lastValue(text: string): string {
+  return text
+}
+collectors.add(lastValue)
+
+/** Makes a second, different value of an option an error, in a command and its subcommands. Commander would keep only the last one. */
+export function refuseRepeats(command: Command): void {
+  for (const option of command.options) {
+    if (option.isBoolean() || option.negate || (option.parseArg !== undefined && collectors.has(option.parseArg))) continue
+    const values = new Set<unknown>()
+    command.on(`option:${option.name()}`, (value: unknown) => {
+      if (values.add(value).size > 1) command.error(`error: option '${option.flags}' was given twice, but takes only one value`)
+    })
+  }
+  command.commands.forEach(refuseRepeats)
+}
+
+/** Declares `alias` as another name of an option that takes a value. */
+export function addAlias(command: Command, alias: string, name: string): Command {
+  // Commander's types leave out that a command is an EventEmitter.
+  const events = command as unknown as EventEmitter
+  const option = new Option(alias, `alias for --${name}`)
+  return command.addOption(option).on(`option:${option.name()}`, (value: string) => events.emit(`option:${name}`, value))
+}
+
+export const repeated = repeatable(text => [text])
 
 export type Pair = readonly [name: string, value: string]
 
-/** For `name=value`, which may be repeated. */
-export function pairs(text: string, earlier: readonly Pair[] = []): Pair[] {
+/** For `name=value`, where a name may have several values. */
+export const pairs = repeatable(text => [pairOf(text)])
+
+/** For `name=value`, where each name has one value. */
+export const namedValues = repeatable((text, earlier: readonly Pair[]) => {
+  const [name, value] = pairOf(text)
+  if (earlier.some(other => other[0] === name && other[1] !== value)) throw new InvalidArgumentError(`${name} already has another value.`)
+  return [[name, value] as const]
+})
+
+function pairOf(text: string): Pair {
   const at = text.indexOf('=')
   if (at < 1) throw new InvalidArgumentError('Expected name=value.')
-  return [...earlier, [text.slice(0, at), text.slice(at + 1)]]
+  return [text.slice(0, at), text.slice(at + 1)]
 }
 
 export type Position = 'earliest' | 'latest' | { offset: number } | { shift: number } | { time: number }
 
 const unitMs = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
-/** `earliest`, `latest`, an offset, `+5` or `-5`, a time in ISO 8601, or an age such as `15m`. */
+/** `earliest`, `latest`, an offset, `+5` or `-5`, or a time as `timeOf` reads it. */
 export function position(text: string): Position {
   if (/^(earliest|start|beginning)$/i.test(text)) return 'earliest'
   if (/^(latest|end)$/i.test(text)) return 'latest'
@@ -48,7 +91,7 @@ export function position(text: string): Position {
   const time = timeOf(text)
   if (time !== null) return { time }
   throw new InvalidArgumentError(
-    'Expected earliest, latest, an offset, a relative offset (-10), a duration (15m, 2h, 7d) or a timestamp with a time zone (2026-12-01T00:00:00Z).',
+    'Expected earliest, latest, an offset, a relative offset (-10), a duration (15m, 2h, 7d), a timestamp with a time zone (2026-12-01T00:00:00Z) or a Unix time (@1796083200).',
   )
 }
 
@@ -58,8 +101,13 @@ export function durationOf(text: string): number | null {
   return unit === undefined ? null : Number(count) * unitMs[unit as keyof typeof unitMs]
 }
 
-/** Returns the Unix milliseconds of a time in ISO 8601 or of an age such as `15m`, and null for any other text. */
+/**
+ * Returns the Unix milliseconds of a time in ISO 8601, of an age such as `15m`, or of `@` and a Unix time in seconds or milliseconds.
+ * Returns null for any other text.
+ */
 export function timeOf(text: string): number | null {
+  if (/^@\d{9,10}$/.test(text)) return Number(text.slice(1)) * 1000
+  if (/^@\d{12,13}$/.test(text)) return Number(text.slice(1))
   const ageMs = durationOf(text.replace(/^-/, ''))
   if (ageMs !== null) return Math.max(0, Date.now() - ageMs)
   const [, day] = /^(\d{4}-\d\d-\d\d)(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?$/.exec(text) ?? []

@@ -44,7 +44,12 @@ complete -c bayou -f -a '(__bayou_complete)'
 
 const BROKER_MS = 2000
 const positions = ['earliest', 'latest']
-const knownValues: Readonly<Record<string, readonly string[]>> = { from: positions, to: positions, mechanism: mechanisms }
+const knownValues: Readonly<Record<string, readonly string[]>> = {
+  from: positions,
+  until: ['latest'],
+  to: positions,
+  mechanism: mechanisms,
+}
 
 export function completion(command: Command, cli: Cli): void {
   command
@@ -90,7 +95,7 @@ async function candidates(typed: readonly string[], begun: string, cli: Cli): Pr
 
 /** Returns the names of topics or groups. Returns none if the broker does not answer soon, since a completion cannot show an error. */
 async function namesOf(kind: string, options: Readonly<Record<string, string>>, { host }: Cli): Promise<readonly string[]> {
-  if (kind !== 'topic' && kind !== 'group') return []
+  if (!['topic', 'source', 'target', 'group'].includes(kind)) return []
   const { clientOf } = await import('./client/client.ts')
   const signal = AbortSignal.timeout(BROKER_MS)
   try {

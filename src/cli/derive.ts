@@ -3,7 +3,7 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { DerivedFailure, DerivedTopic, DerivedTrial } from '../http/api/contract/derived.ts'
-import { acceptSqlComments, pairs, wholeNumber, withChoices } from './arguments.ts'
+import { acceptSqlComments, namedValues, wholeNumber, withChoices } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'
 import { subcommandsOf } from './help.ts'
@@ -64,7 +64,7 @@ export function derive(command: Command, cli: Cli): void {
     ),
   )
     .option('-p, --partitions <number>', 'number of partitions (default: the highest partition count of the source topics)', wholeNumber)
-    .option('-c, --config <name=value>', 'topic config (repeatable)', pairs)
+    .option('-c, --config <name=value>', 'topic config (repeatable)', namedValues)
   onBroker(create, cli, async (session, options: QueryOptions, name: string) => {
     const { from, onError, skipFiltered, partitions, config = [] } = options
     const definition = { sql: create.processedArgs[1] as string, from, skipFiltered, partitions, configs: Object.fromEntries(config) }

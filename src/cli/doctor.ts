@@ -6,15 +6,16 @@ import { checkReachable } from '../doctor/addresses.ts'
 import { ordered, sentence } from '../doctor/finding.ts'
 import type { Finding } from '../doctor/finding.ts'
 import { askOwnBroker, doctorSocketPath } from '../doctor/socket.ts'
+import { connectionOf } from './client/connection-options.ts'
 import { HTTP_PORT } from './client/target.ts'
 import { exitCodes } from './exit-codes.ts'
 import { usageError } from './failure.ts'
 import type { Cli, CliHost } from './host.ts'
 import { onBroker, yesOption } from './session.ts'
-import type { Session } from './session.ts'
+import type { CommonOptions, Session } from './session.ts'
 import { counted } from './terminal/units.ts'
 
-interface DoctorOptions {
+interface DoctorOptions extends CommonOptions {
   readonly store?: string
   readonly contract?: boolean
   readonly verify?: boolean
@@ -77,7 +78,8 @@ async function ofStore(
 
 /** Asks the broker of this container through its socket. Returns null if there is none, or if the user has said how to connect. */
 async function ofOwnBroker(options: DoctorOptions, { environment }: CliHost): Promise<Finding[] | null> {
-  if (Object.entries(clientVariables).some(([option, variable]) => option in options || (environment[variable] ?? '') !== '')) return null
+  const given = connectionOf(options, environment)
+  if (Object.keys(clientVariables).some(option => option in given)) return null
   const path = doctorSocketPath(Number(/:(\d+)$/.exec(environment['BAYOU_HTTP'] ?? '')?.[1] ?? HTTP_PORT))
   const examination = path === null ? null : await askOwnBroker(path)
   return examination && ordered([...examination.findings, ...(await checkReachable(examination.brokers))])

@@ -5,24 +5,30 @@ import { Journal } from '../../storage/journal/journal.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { openExistingStore } from '../../storage/objects/open-store.ts'
 import { within } from '../../storage/tasks/timeout.ts'
-import { printable } from '../config/printable.ts'
 import type { Config } from '../config/settings.ts'
 import { storeOptions } from '../config/store-settings.ts'
+import { ApiError } from '../http/api/contract/api-error.ts'
 import { realEnv } from '../runtime/real-env.ts'
-import { exitCodes } from './exit-codes.ts'
+import { exitCodeOf, usageError } from './failure.ts'
 import { Terminal } from './terminal/terminal.ts'
 
 const POLL_MS = 200
 
 /** Returns the exit code, within `shutdown.timeout.ms`. Requests to the store may still run then, so the caller must end the process. */
-export async function drainBrokers(config: Config, json = false): Promise<number> {
+export function drainBrokers(config: Config, json = false): Promise<number> {
+  return exitCodeOf(
+    () => drainInTime(config, json),
+    json,
+    text => process.stderr.write(text),
+  )
+}
+
+async function drainInTime(config: Config, json: boolean): Promise<void> {
   const nodeId = config['node.id']
-  if (nodeId === 'auto') {
-    process.stderr.write(
-      'bayou: cannot tell which broker to drain, because node.id is auto. Pass its id with --node-id and --processes 1, or send it SIGTERM\n',
+  if (nodeId === 'auto')
+    throw usageError(
+      'cannot tell which broker to drain, because node.id is auto. Pass its id with --node-id and --processes 1, or send it SIGTERM',
     )
-    return exitCodes.badSettings
-  }
   const over = new AbortController()
   const terminal = new Terminal(process, process.env)
   terminal.progress(() => 'Moving topics')
@@ -36,11 +42,9 @@ export async function drainBrokers(config: Config, json = false): Promise<number
   const problem = await within(realEnv.clock, config['shutdown.timeout.ms'], draining)
   over.abort()
   terminal.progress(null)
-  if (problem === null) return exitCodes.ok
-  process.stderr.write(
-    `bayou: ${printable(problem ?? `not all topics were moved within shutdown.timeout.ms (${config['shutdown.timeout.ms']} ms). Retry with a higher --shutdown-timeout-ms`)}\n`,
-  )
-  return exitCodes.failed
+  if (problem === null) return
+  const late = `not all topics were moved within shutdown.timeout.ms (${config['shutdown.timeout.ms']} ms). Retry with a higher --shutdown-timeout-ms`
+  throw new ApiError(500, 'NOT_DRAINED', problem ?? late)
 }
 
 async function run(config: Config, nodeId: number, signal: AbortSignal, say: (message: string) => void): Promise<void> {

@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Erasure, ErasurePreview } from '../http/api/contract/erasures.ts'
 import { printable } from '../config/printable.ts'
-import { repeated } from './arguments.ts'
+import { repeatable, repeated } from './arguments.ts'
 import { usageError } from './failure.ts'
 import type { Cli } from './host.ts'
 import { onBroker } from './session.ts'
@@ -39,7 +39,7 @@ export function erase(command: Command, cli: Cli): void {
   command
     .argument('<topic>', 'topic to erase records from')
     .option('-k, --key <key>', 'erase the records with this key (repeatable)', repeated)
-    .option('--key-base64 <base64>', 'erase the records with this Base64-encoded binary key (repeatable)', base64)
+    .option('--key-base64 <base64>', 'erase the records with this Base64-encoded binary key (repeatable)', repeatable(base64))
     .option('--where <condition>', 'erase the records that match this SQL condition (DuckDB syntax)', once)
     .option('--dry-run', 'preview the matching records without erasing them')
     .option('-y, --yes', 'skip the preview and the confirmation prompt')
@@ -52,9 +52,9 @@ export function erase(command: Command, cli: Cli): void {
   onBroker(command, cli, (session, options: Options, topic: string) => run(session, options, topic, warn))
 }
 
-function base64(text: string, earlier?: readonly string[]): string[] {
+function base64(text: string): string[] {
   if (Buffer.from(text, 'base64').toString('base64') !== text) throw new InvalidArgumentError('Expected Base64 with padding.')
-  return repeated(text, earlier)
+  return [text]
 }
 
 function once(text: string, earlier?: string): string {

@@ -23,11 +23,14 @@ export async function exitCodeOf(
     return (await work()) ?? exitCodes.ok
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
-    const { message, code, hint = hints[code] } = error
-    // DuckDB quotes the line of the statement, with a mark below the fault.
-    const problem = code === 'INVALID_SQL' ? `bayou: ${message}`.replaceAll('\t', ' ').split(/\r?\n/) : [`bayou: ${message}`]
-    const lines = json === true ? [JSON.stringify({ error: message, code, hint })] : [...problem, ...(hint === undefined ? [] : [hint])]
-    print(`${lines.map(printable).join('\n')}\n`)
-    return code === 'INVALID_INPUT' ? exitCodes.badSettings : exitCodes.failed
+    print(errorText(error, json === true))
+    return error.code === 'INVALID_INPUT' ? exitCodes.badSettings : exitCodes.failed
   }
+}
+
+export function errorText({ message, code, hint = hints[code] }: ApiError, json: boolean): string {
+  // DuckDB quotes the line of the statement, with a mark below the fault.
+  const problem = code === 'INVALID_SQL' ? `bayou: ${message}`.replaceAll('\t', ' ').split(/\r?\n/) : [`bayou: ${message}`]
+  const lines = json ? [JSON.stringify({ error: message, code, hint })] : [...problem, ...(hint === undefined ? [] : [hint])]
+  return `${lines.map(printable).join('\n')}\n`
 }

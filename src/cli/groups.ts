@@ -1,12 +1,16 @@
 /** `bayou groups`: list, describe, reset and delete. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Output } from '../http/api/contract/routes.ts'
 import { partialCommits } from '../lag/partial-commits.ts'
-import { position, wholeNumber } from './arguments.ts'
+import { topicOfDerivedId } from '../security/derived-clients.ts'
+import { position, repeatable, wholeNumber } from './arguments.ts'
 import type { Position } from './arguments.ts'
 import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'
+import { offsetBeyondEnd } from './reading/reading.ts'
+import { Retries } from './reading/retries.ts'
 import { onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
 import type { Cell } from './terminal/terminal.ts'
@@ -21,17 +25,26 @@ interface ResetOptions {
 }
 
 const RESET = 'POST /groups/:group/reset'
+const WATCH_MS = 2000
 
 export function groups(command: Command, cli: Cli): void {
   const sub = subcommandsOf(command, { group: 'group id' })
   onBroker(
     sub('list', 'list groups of all types and their lag')
       .alias('ls')
-      .option('-t, --topic <name>', 'list only groups that consume this topic'),
+      .option('-t, --topic <name>', 'list only groups that consume this topic')
+      .option('-a, --all', 'include the internal groups of derived topics'),
     cli,
     list,
   )
-  onBroker(sub('describe <group>', "show a group's members, and its offset and lag for each partition"), cli, describe)
+  onBroker(
+    sub('describe <group>', "show a group's members, and its offset and lag for each partition").option(
+      '-w, --watch',
+      'show it again every two seconds, until Ctrl-C',
+    ),
+    cli,
+    (session, { watch }: { watch?: boolean }, group: string) => (watch === true ? keepDescribing : describe)(session, group),
+  )
   onBroker(
     sub('reset <group>', 'reset the offsets of a group that has no active members')
       .requiredOption(
@@ -43,7 +56,7 @@ export function groups(command: Command, cli: Cli): void {
       .option(
         '-p, --partition <numbers>',
         'comma-separated partitions of --topic to reset (default: all)',
-        (text, earlier: number[] | undefined) => [...(earlier ?? []), ...text.split(',').map(wholeNumber)],
+        repeatable(text => text.split(',').map(wholeNumber)),
       )
       .option('--preview', 'show the new offsets without applying them')
       .option('--dry-run', 'alias for --preview')
@@ -58,8 +71,9 @@ export function groups(command: Command, cli: Cli): void {
   )
 }
 
-async function list({ api, terminal, show }: Session, { topic }: { topic?: string }): Promise<void> {
-  const result = await api.call('GET /groups', { topic })
+async function list({ api, terminal, show }: Session, { topic, all }: { topic?: string; all?: boolean }): Promise<void> {
+  const found = await api.call('GET /groups', { topic })
+  const result = { groups: found.groups.filter(({ id }) => all === true || topicOfDerivedId(id) === null) }
   show(result, () =>
     terminal.table(
       ['GROUP', 'TYPE', 'STATE', 'MEMBERS', 'LAG', 'TOPICS'],
@@ -75,7 +89,24 @@ async function list({ api, terminal, show }: Session, { topic }: { topic?: strin
   )
 }
 
-async function describe({ api, terminal, show }: Session, _: object, group: string): Promise<void> {
+async function keepDescribing(session: Session, group: string): Promise<void> {
+  const { terminal } = session
+  const retries = new Retries(terminal)
+  const show: Session['show'] = (result, print) =>
+    session.show(result, () => {
+      terminal.newScreen()
+      print()
+    })
+  while (!terminal.closed.signal.aborted) {
+    await describe({ ...session, show }, group).then(
+      () => retries.noteSuccess(),
+      (error: unknown) => retries.after(error),
+    )
+    await sleep(WATCH_MS)
+  }
+}
+
+async function describe({ api, terminal, show }: Session, group: string): Promise<void> {
   const detail = await api.call('GET /groups/:group', { group })
   const { type, state, assignor, members, lag, lagSeconds, partitions } = detail
   const clientIds = new Map(members.map(({ id, clientId }) => [id, clientId]))
@@ -134,6 +165,9 @@ async function reset({ api, terminal, json, show, confirm }: Session, options: R
       'Pass --topic to create the group, or run bayou groups list to see the groups.',
     )
   })
+  const end = preview.partitions.reduce((most, { to, lag }) => Math.max(most, to + lag), 0)
+  if (typeof input.to === 'object' && 'offset' in input.to && input.to.offset > end) throw offsetBeyondEnd('--to', input.to.offset, end)
+  if (preview.isNew) terminal.inform(`there is no group ${group} yet, so this reset creates it. bayou groups list shows the others`)
   if (options.preview === true || options.dryRun === true) {
     return show(preview, () => {
       print(preview)
@@ -147,7 +181,7 @@ async function reset({ api, terminal, json, show, confirm }: Session, options: R
   show(result, () => {
     // Print the offsets again if they differ from the preview: records may have arrived while the prompt was open.
     if (!isPreviewShown || result.partitions.some(({ to }, at) => to !== preview.partitions[at]?.to)) print(result)
-    terminal.line(`Set the offsets of ${group}.`)
+    terminal.line(result.isNew ? `Created the group ${group}, and set its offsets.` : `Set the offsets of ${group}.`)
   })
 }
 

@@ -3,6 +3,7 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { VersionOffsets } from '../http/http-source.ts'
+import { addAlias } from './arguments.ts'
 import type { Cli } from './host.ts'
 import { addCommonOptions, inSession } from './session.ts'
 import type { CommonOptions, SessionHost } from './session.ts'
@@ -26,8 +27,9 @@ export function offsets(command: Command, cli: Cli): void {
       ),
     )
     .addOption(new Option('--csv', 'print CSV for kafka-consumer-groups.sh --reset-offsets --from-file').conflicts('json'))
-    .option('--http <url>', 'alias for --url')
-  addCommonOptions(command).action(async (topic: string, options: OffsetsOptions) => cli.exit(await printOffsets(topic, options, cli.host)))
+  addCommonOptions(addAlias(command, '--http <url>', 'url')).action(async (topic: string, options: OffsetsOptions) =>
+    cli.exit(await printOffsets(topic, options, cli.host)),
+  )
 }
 
 /** Prints the offsets and returns the exit code. The broker serves this HTTP route regardless of the setting `http.api`. */

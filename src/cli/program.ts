@@ -1,8 +1,11 @@
 /** The commands of `bayou`. Only the file of the one that runs is loaded. */
 import { Command, CommanderError } from 'commander'
 import { packageVersion } from '../config/package-version.ts'
+import { ApiError } from '../http/api/contract/api-error.ts'
 import { withOwnImportsResolved } from '../runtime/own-imports.ts'
+import { refuseRepeats } from './arguments.ts'
 import { exitCodes } from './exit-codes.ts'
+import { errorText, usageError } from './failure.ts'
 import { completeHelp, helpFormat } from './help.ts'
 import type { Cli, CliHost } from './host.ts'
 
@@ -23,6 +26,7 @@ const commands: Readonly<Record<string, Entry>> = {
   },
   produce: { summary: 'send each line of standard input to a topic as a record', load: async () => (await import('./produce.ts')).produce },
   consume: { summary: "print a topic's records, one per line", load: async () => (await import('./consume.ts')).consume },
+  copy: { summary: 'copy records to another topic, with their keys and headers', load: async () => (await import('./copy.ts')).copy },
   groups: {
     summary: 'show consumer groups and their lag, and reset offsets',
     implied: 'list',
@@ -59,6 +63,11 @@ const commands: Readonly<Record<string, Entry>> = {
     implied: 'describe',
     load: async () => (await import('./cluster.ts')).cluster,
   },
+  context: {
+    summary: 'save the addresses of clusters, and switch between them',
+    implied: 'list',
+    load: async () => (await import('./context.ts')).context,
+  },
   doctor: {
     summary: 'diagnose the store, addresses, security, tables and clients',
     load: async () => (await import('./doctor.ts')).doctor,
@@ -85,8 +94,9 @@ const epilogue = `
 Example: bayou topics list --bootstrap-server localhost:9092
 
 Environment variables:
-  BAYOU_BROKER  Kafka address of the broker to connect to (host:port)
-  BAYOU_URL     HTTP address of the broker to connect to (http://host:port)
+  BAYOU_BROKER   Kafka address of the broker to connect to (host:port)
+  BAYOU_URL      HTTP address of the broker to connect to (http://host:port)
+  BAYOU_CONTEXT  saved cluster to connect to (see bayou context)
 
 Exit codes:
   0  success, or a clean shutdown
@@ -100,18 +110,26 @@ export async function runCli(args: readonly string[], host: CliHost): Promise<nu
   const cli: Cli = { host, exit: code => void (exitCode = code), programFor: name => programFor(name, cli) }
   const [name = '', next = '--'] = args
   const implied = next.startsWith('-') && !/^(-h|--help)$/.test(next) ? commands[name]?.implied : undefined
+  const json = args.includes('--json')
   try {
-    const program = await programFor(name === 'help' ? next : name, cli)
+    const program = await programFor(name === 'help' ? next : name, cli, json)
     await program.parseAsync(implied === undefined ? args : args.toSpliced(1, 0, implied), { from: 'user' })
   } catch (error) {
-    if (!(error instanceof CommanderError)) throw error
-    // Commander has printed help, the version, or what is wrong with the arguments.
-    return error.exitCode === 0 ? exitCodes.ok : exitCodes.badSettings
+    if (!(error instanceof CommanderError)) {
+      if (!json) throw error
+      host.error(errorText(new ApiError(500, 'INTERNAL_ERROR', (error as Error).stack ?? String(error)), json))
+      return exitCodes.failed
+    }
+    // Commander has printed the help or the version.
+    if (error.exitCode === 0) return exitCodes.ok
+    if (json) host.error(errorText(usageError(error.message.replace(/^error: /, ''), 'Run the command with --help for usage.'), json))
+    return exitCodes.badSettings
   }
   return exitCode
 }
 
-export async function programFor(wanted: string | undefined, cli: Cli): Promise<Command> {
+/** With `isQuiet`, Commander throws its errors without printing them. */
+export async function programFor(wanted: string | undefined, cli: Cli, isQuiet = false): Promise<Command> {
   const program = new Command('bayou')
     .description('A Kafka broker whose topics are Delta Lake tables on an object store.')
     .version(packageVersion(), '-v, --version', 'print the version')
@@ -120,7 +138,7 @@ export async function programFor(wanted: string | undefined, cli: Cli): Promise<
     .exitOverride()
     .configureOutput({
       writeOut: text => cli.host.out(text),
-      writeErr: text => cli.host.error(text),
+      writeErr: text => isQuiet || cli.host.error(text),
       getOutHelpWidth: () => (cli.host.streams ?? process).stdout.columns || 80,
     })
     .configureHelp(helpFormat)
@@ -132,6 +150,7 @@ export async function programFor(wanted: string | undefined, cli: Cli): Promise<
     const declare = await withOwnImportsResolved(() => entry.load())
     declare(command, cli)
     completeHelp(command)
+    refuseRepeats(command)
   }
   return program
 }

@@ -2,9 +2,10 @@
 import type { Command } from 'commander'
 import { mechanisms } from '../client/sasl.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
+import { addAlias } from './arguments.ts'
 import type { Client } from './client/client.ts'
 import { targetOf } from './client/target.ts'
-import type { TargetOptions } from './client/target.ts'
+import type { TargetOptions } from './client/connection-options.ts'
 import { exitCodeOf } from './failure.ts'
 import type { Cli, CliHost } from './host.ts'
 import { Terminal } from './terminal/terminal.ts'
@@ -16,6 +17,8 @@ export interface CommonOptions extends TargetOptions {
 
 export interface Session {
   readonly api: Client
+  /** Returns a further client, for work beside that of `api`. The caller disposes of it. */
+  readonly connect: () => Client
   readonly terminal: Terminal
   readonly json: boolean
   /** Prints the result as JSON, or else calls `print`. */
@@ -29,12 +32,16 @@ export type SessionHost = Pick<CliHost, 'out' | 'error'> & Partial<Pick<CliHost,
 export const yesOption = ['-y, --yes', 'skip the confirmation prompt'] as const
 
 export function addCommonOptions(command: Command): Command {
-  return command
+  command
     .option('--json', 'print the result as JSON')
     .optionsGroup('Connection options (or set BAYOU_BROKER, BAYOU_URL, BAYOU_TLS_CA, etc.):')
-    .option('--broker <host:port>', 'Kafka address of any broker (default: 127.0.0.1:9092)')
-    .option('--bootstrap-server <host:port>', 'alias for --broker')
-    .on('option:bootstrap-server', (address: string) => command.setOptionValueWithSource('broker', address, 'cli'))
+    .option('--context <name>', 'saved cluster to connect to (see bayou context)')
+  return addConnectionOptions(command)
+}
+
+export function addConnectionOptions(command: Command): Command {
+  command.option('--broker <host:port>', 'Kafka address of any broker (default: 127.0.0.1:9092)')
+  return addAlias(command, '--bootstrap-server <host:port>', 'broker')
     .option('--url <url>', 'HTTP address of any broker (default: http://127.0.0.1:9644)')
     .option('--user <name>', 'username for SASL and HTTP authentication')
     .option('--password <password>', 'password for --user; prompted for on a terminal if omitted')
@@ -68,7 +75,9 @@ export async function inSession(
   const json = options.json === true
   const run = async (): Promise<number | void> => {
     const { clientOf } = await import('./client/client.ts')
-    using api = clientOf(await targetOf(options, environment, user => askPassword(terminal, user)))
+    const target = await targetOf(options, environment, user => askPassword(terminal, user))
+    const connect = (): Client => clientOf(target)
+    using api = connect()
     terminal.progress(() => 'Waiting for the broker')
     const show: Session['show'] = (result, print) => {
       terminal.progress(null)
@@ -79,7 +88,7 @@ export async function inSession(
       await terminal.confirm(question, options.yes)
       terminal.progress(() => 'Waiting for the broker')
     }
-    const code = await work({ api, terminal, json, show, confirm }).finally(() => terminal.progress(null))
+    const code = await work({ api, connect, terminal, json, show, confirm }).finally(() => terminal.progress(null))
     await terminal.flushed()
     if (terminal.outputFailure !== null)
       throw new ApiError(500, 'OUTPUT_FAILED', `cannot write the output: ${terminal.outputFailure.message}`)

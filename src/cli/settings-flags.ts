@@ -6,7 +6,9 @@ import type { LoadedConfig } from '../config/load.ts'
 import { packageVersion } from '../config/package-version.ts'
 import { flagName, presets, sections, settingNames, settingOf } from '../config/settings.ts'
 import type { SettingName } from '../config/settings.ts'
+import { lastValue } from './arguments.ts'
 import { exitCodes } from './exit-codes.ts'
+import { errorText, usageError } from './failure.ts'
 import type { Cli } from './host.ts'
 import { placeholderOf } from './placeholders.ts'
 
@@ -15,8 +17,12 @@ const ownOptions: ReadonlySet<string> = new Set(['--json', '--password', '--supe
 
 /** Adds a flag for each setting. `--help` lists only the settings in `shown`, with the descriptions given there. */
 export function addFlags(command: Command, shown: Partial<Record<SettingName, string>>): Command {
-  for (const name of settingNames)
-    command.addOption(new Option(`${flagName(name)} ${placeholderOf(name)}`, shown[name]).hideHelp(shown[name] === undefined))
+  for (const name of settingNames) {
+    const placeholder = placeholderOf(name)
+    const option = new Option(`${flagName(name)} ${placeholder}`, shown[name]).hideHelp(shown[name] === undefined)
+    // A later flag overrides an earlier one, such as that of the image's entry point. A second list looks like an addition, and is refused.
+    command.addOption(placeholder === '<list>' ? option : option.argParser(lastValue))
+  }
   // Unknown flags are passed to `loadConfig`, which reports them and suggests the nearest name.
   return command.version(packageVersion(), '-v, --version', 'print the version').allowUnknownOption().allowExcessArguments()
 }
@@ -55,7 +61,9 @@ export async function withConfig(command: Command, cli: Cli, run: (loaded: Loade
     cli.exit(await run(loadConfig({ flags: givenFlags(command), otherFlags, environment: host.environment })))
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error
-    host.error(`${error.problems.map(problem => `bayou: ${problem.message}`).join('\n')}\n`)
+    const messages = error.problems.map(({ message }) => message)
+    const json = command.opts<{ json?: boolean }>().json === true
+    host.error((json ? [messages.join('; ')] : messages).map(message => errorText(usageError(message), json)).join(''))
     cli.exit(exitCodes.badSettings)
   }
 }

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Output } from '../http/api/contract/routes.ts'
 import { FULL_STORE_ADVICE, FULL_STORE_CURE } from '../metadata/change.ts'
-import { pairs, repeated, wholeNumber } from './arguments.ts'
+import { namedValues, repeated, wholeNumber } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'
 import { subcommandsOf } from './help.ts'
@@ -29,7 +29,7 @@ interface Options {
 const deleting = /retention\.(ms|bytes)$|^cleanup\.policy$/
 
 export function topics(command: Command, cli: Cli): void {
-  const config = ['-c, --config <name=value>', 'topic config, such as retention.ms=86400000 (repeatable)', pairs] as const
+  const config = ['-c, --config <name=value>', 'topic config, such as retention.ms=86400000 (repeatable)', namedValues] as const
   const sub = subcommandsOf(command, { topic: 'topic name' })
   onBroker(
     sub('list', 'list the topics')

@@ -1,10 +1,10 @@
 /** `bayou users`: `list`, `create` and `delete` go through a broker; `add` writes to the store, so it works without a running broker. */
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { clientVariables } from '../config/client-variables.ts'
 import { aclsForEverything } from './super-user.ts'
 import { usageError } from './failure.ts'
 import { subcommandsOf } from './help.ts'
+import { namesCluster } from './client/connection-options.ts'
 import type { Cli } from './host.ts'
 import { inSession, onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
@@ -41,8 +41,7 @@ export function users(command: Command, cli: Cli): void {
   }).action((name: string, options: AddOptions) =>
     withConfig(add, cli, loaded => {
       const { password, json = false, super: isSuper = false } = options
-      const namesBroker = [clientVariables.broker, clientVariables.url].some(variable => cli.host.environment[variable])
-      if (!namesBroker || loaded.origins.store !== 'default')
+      if (loaded.origins.store !== 'default' || !namesCluster(cli.host.environment))
         return cli.host.addUser(loaded, { name, password: password ?? null, isSuper, json })
       return inSession(cli.host, { json }, session => create(session, { newPassword: password, super: isSuper }, name))
     }),

@@ -3,6 +3,7 @@
  * them.
  */
 export const clientVariables = {
+  context: 'BAYOU_CONTEXT',
   url: 'BAYOU_URL',
   broker: 'BAYOU_BROKER',
   user: 'BAYOU_USER',

@@ -2,13 +2,14 @@
  * The interface through which a job mounts tables and runs SQL over them in its child process. Only one call may be in progress at a time.
  */
 import { setMaxListeners } from 'node:events'
+import { statSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { topicFields } from '../../storage/delta/schema.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
 import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
 import { STEP_ITEMS } from '../../storage/tasks/time-slices.ts'
-import { dataPath, vectorPath } from './calls.ts'
+import { dataPath, resultPath, vectorPath } from './calls.ts'
 import type { Ask, EncodedRows, Inspection, MountedFile, RowsToEncode, Scope, Selected } from './calls.ts'
 import type { ChangeCall, ChangeCalls } from './changes/calls.ts'
 import type { DuckDbProcess } from './child-process.ts'
@@ -49,6 +50,11 @@ export class Job {
 
   get scanBytes(): number {
     return this.#copies.values().reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  /** The bytes of a large result that have been written so far. */
+  get resultBytes(): number {
+    return statSync(join(this.folder, resultPath), { throwIfNoEntry: false })?.size ?? 0
   }
 
   /** How far the job has come, for the error of its time limit. Null if it reads no table. */
@@ -158,10 +164,10 @@ export class Job {
    * passed `inspect`. Each of `rows` is the JSON of some rows, with commas between them. Also rejects with the errors of copying:
    * FileGoneError, StoreError and DeltaError. The job can go on after a FileGoneError.
    */
-  async selectJson(sql: string, limit: number, scope: Scope = 'query'): Promise<Selected & { readonly rows: string[] }> {
+  async selectJson(sql: string, limit: number, scope: Scope = 'query', maySpill = false): Promise<Selected & { readonly rows: string[] }> {
     const rows: string[] = []
     const supply = (ask: Ask): Promise<void> => (this.#copying = this.#supply(ask))
-    return { ...(await this.unlessEnded(this.#parts.child.call('select', { sql, limit, scope }, { rows, supply }))), rows }
+    return { ...(await this.unlessEnded(this.#parts.child.call('select', { sql, limit, scope, maySpill }, { rows, supply }))), rows }
   }
 
   async #supply(ask: Ask): Promise<void> {

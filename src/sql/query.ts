@@ -1,4 +1,5 @@
 /** The job of a user's query: finds its topics, mounts their tables, defines the names of the statement as views, and runs it. */
+import { join } from 'node:path'
 import type { StepLimits } from '../../storage/current/backlog.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
@@ -7,6 +8,7 @@ import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
 import { eachInSteps, runInSlices, sortInSteps } from '../../storage/tasks/time-slices.ts'
 import type { Steps } from '../../storage/tasks/time-slices.ts'
 import type { TopicId } from '../../storage/types.ts'
+import { resultPath } from './calls.ts'
 import type { Column, Inspection, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
 import { withMessageFields } from './fields/message-fields.ts'
@@ -16,6 +18,7 @@ import type { FieldServices, TopicView } from './fields/topic-view.ts'
 import type { Job } from './job.ts'
 import { withRenames } from './renames.ts'
 import type { Rename } from './renames.ts'
+import type { ResultFile } from './result-files.ts'
 import { identifier } from './sql-text.ts'
 import type { Table } from './tables.ts'
 import type { MaintainedRows, View } from './view.ts'
@@ -25,6 +28,8 @@ export interface Query {
   readonly sql: string
   readonly sinceMs: number | null
   readonly limit: number
+  /** Takes the rows of a result that is too large for `Answer.rows`. Without it, such a result is cut. */
+  readonly file?: ResultFile | undefined
   /** For the broker's own statements: views that add to or replace the usual ones, by the first part of a table name. */
   readonly schemas?: ReadonlyMap<string, View>
   /** Reads the columns as other Delta readers do, also where a release before 0.8.0 wrote the first value of a repeated field. */
@@ -101,7 +106,7 @@ export async function runQuery(job: Job, query: Query, topics: Topics): Promise<
 
 async function answer(
   job: Job,
-  { sql, sinceMs, limit, keepsFirstValues = false }: Query,
+  { sql, sinceMs, limit, file, keepsFirstValues = false }: Query,
   { inspection, names, sources, topics }: Opened,
 ): Promise<Answer> {
   for (const source of sources.values()) source.rows = await job.mount(source.table)
@@ -135,11 +140,12 @@ async function answer(
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))
 
   const renamed = withRenames(sql, renames)
-  const select = () => job.selectJson(renamed, limit)
-  const { columns, rows, rowCount, cutAt } = await withMessageFields(
+  const select = () => job.selectJson(renamed, limit, 'query', file !== undefined)
+  const { columns, rows, rowCount, cutAt, isInFile } = await withMessageFields(
     { job, sql, renamed, views, inspection, services: topics, warnings, warningCodes, keepsFirstValues },
     select,
   )
+  await file?.take(isInFile === true ? join(job.folder, resultPath) : null)
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
   if (views.some(({ hasRecords }) => hasRecords) && (await job.bytesAmong(inspection.readAsJson, renamed)).length > 0)
     warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')

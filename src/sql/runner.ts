@@ -9,6 +9,7 @@ import { SqlError, pastLimit } from './errors.ts'
 import { JobScheduler } from './job-scheduler.ts'
 import { Job } from './job.ts'
 import { ProcessPool } from './process-pool.ts'
+import { ResultFiles } from './result-files.ts'
 
 export interface RunnerParts {
   readonly config: Config
@@ -17,8 +18,12 @@ export interface RunnerParts {
   readonly metrics: Pick<Metrics, 'sql'>
 }
 
+/** The time limit of a job grows with the result that it writes: by a second for each 4 MB. */
+const RESULT_BYTES_PER_MS = 4000
+
 /** All jobs of a broker share one runner, and so its limits. */
 export class SqlRunner {
+  readonly results: ResultFiles
   readonly #parts: RunnerParts
   readonly #scheduler: JobScheduler
   readonly #pool: ProcessPool
@@ -26,6 +31,7 @@ export class SqlRunner {
   /** While `lifetime` is open, a process stays ready after a job. */
   constructor(parts: RunnerParts, lifetime?: Scope) {
     this.#parts = parts
+    this.results = new ResultFiles(parts.config['sql.spill.bytes.max'])
     this.#scheduler = new JobScheduler(parts.config, parts.env.clock)
     this.#pool = new ProcessPool(parts.config, parts.env.clock, parts.log, lifetime)
   }
@@ -69,9 +75,12 @@ export class SqlRunner {
     const startMs = clock.monotonic()
     const ending = new AbortController()
     let job: Job | undefined
-    const timer = clock.schedule(timeoutMs, () =>
-      ending.abort(pastLimit('timeout', 'runs longer than', 'sql.timeout.ms', timeoutMs, job?.progress)),
-    )
+    const expire = (grantedMs: number): void => {
+      const earnedMs = Math.floor((job?.resultBytes ?? 0) / RESULT_BYTES_PER_MS)
+      if (earnedMs > grantedMs) timer = clock.schedule(earnedMs - grantedMs, () => expire(earnedMs))
+      else ending.abort(pastLimit('timeout', 'runs longer than', 'sql.timeout.ms', timeoutMs, job?.progress))
+    }
+    let timer = clock.schedule(timeoutMs, () => expire(0))
     using _ = { [Symbol.dispose]: () => timer.cancel() }
     const process = await this.#pool.take(holder, AbortSignal.any([caller, ending.signal]))
     const { folder, child, failed } = process

@@ -22,7 +22,14 @@ test('a request that runs queries may take as long as a query', async t => {
     const [method, path] = route.split(' ') as [string, string]
     return await (await send(`${url}/api/v1${path}`, { method })).json()
   }
-  const slow = ['POST /sql', 'POST /declarations', 'POST /derived-topics', 'POST /derived-topic-trials', 'PATCH /derived-topics/large']
+  const slow = [
+    'POST /sql',
+    'POST /sql/export',
+    'POST /declarations',
+    'POST /derived-topics',
+    'POST /derived-topic-trials',
+    'PATCH /derived-topics/large',
+  ]
   for (const route of slow) assert.equal(await timeoutOf(route), QUERY_MS, route)
   for (const route of ['GET /derived-topics', 'POST /topics', 'POST /topics/declarations/records'])
     assert.equal(await timeoutOf(route), ANSWER_MS, route)

@@ -78,6 +78,8 @@ test('users and ACLs are managed over both ports', async () => {
     assert.ok((await output(admin, 'users')).includes(user))
     await fails(bayou(own, `topics create ${topic}`), 1, /ACL/)
     await output(admin, `acls create --principal ${user} --operation create,Describe-Configs --topic ${topic} --prefixed`)
+    const hosts = `--deny --principal ${user} --operation all --topic ${topic} --host 192.0.2.1 --host 192.0.2.2`
+    for (const verb of ['create', 'delete']) assert.match(await output(admin, `acls ${verb} ${hosts}`), /192\.0\.2\.1\n.*192\.0\.2\.2\n/)
     await output(own, `topics create ${topic}.a`)
     assert.match(await output(admin, `acls list --topic ${topic}`), /ALLOW +DESCRIBE_CONFIGS +TOPIC +owned\d +PREFIXED +\*/)
     await fails(bayou(admin, 'acls delete'), 2, /specify the principal or resource/)

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
-import { json } from 'node:stream/consumers'
+import { connect } from 'node:net'
+import { json, text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { permissionOf } from '../../src/http/gate/permission.ts'
 import { routes } from '../../src/http/api/contract/routes.ts'
@@ -46,7 +47,8 @@ test('a client that may only view is refused every route for records and changes
   const proxied = apiAt(url, { 'x-forwarded-for': '192.0.2.1' })
   const onlyView = ['POST /topic-sizes', 'POST /topic-summaries', 'POST /subject-summaries', 'POST /schemas/:schema/encodings']
   for (const [key, { exposes }] of Object.entries(routes)) {
-    if (['POST /sql', 'POST /derived-topic-trials'].includes(key) || key.endsWith('/erasures/preview')) assert.equal(exposes, 'records')
+    if (['POST /sql', 'POST /sql/export', 'POST /derived-topic-trials'].includes(key) || key.endsWith('/erasures/preview'))
+      assert.equal(exposes, 'records')
     else if (!key.startsWith('GET') && !onlyView.includes(key)) assert.equal(exposes, 'change', key)
     if (exposes !== 'view') await refused(proxied.call(key as 'GET /topics/:topic', { topic }), 403, 'API_NOT_ALLOWED', /http\.api/)
     else assert.ok(!key.includes('/records'), key)
@@ -128,4 +130,19 @@ test('a token for monitoring is no way around the authentication of the Kafka li
   assert.equal(exposures({ 'http.api': 'read' }), 'view,records')
   assert.equal(exposures({ listeners: '' }), 'view,records,change')
   assert.equal(exposures({ 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }), 'view,records,change')
+})
+
+test('a client that sends its whole body before it reads gets the refusal', async () => {
+  const { hostname, port, host } = new URL(url)
+  const body = Buffer.alloc(30_000_000, ' ')
+  for (const [type, length, status] of [
+    ['application/json', `content-length: ${body.length}\r\n\r\n`, 413],
+    ['application/json', `transfer-encoding: chunked\r\n\r\n${body.length.toString(16)}\r\n`, 413],
+    ['text/plain', `content-length: ${body.length}\r\n\r\n`, 415],
+  ] as const) {
+    const socket = connect(Number(port), hostname).pause()
+    socket.write(`POST /api/v1/topics/${topic}/records HTTP/1.1\r\nhost: ${host}\r\nconnection: close\r\ncontent-type: ${type}\r\n${length}`)
+    assert.ifError(await new Promise(resolve => socket.write(body, resolve)))
+    assert.match(await text(socket), new RegExp(`^HTTP/1.1 ${status} `))
+  }
 })

@@ -139,6 +139,7 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
     ['POST /links/:link/restart', 'change', 'denied', { topics: ['NAME'] }],
     ['POST /links/:link/promote', 'change', 'denied', { topics: ['NAME'] }],
     ['POST /sql', 'records', 'shown', { sql: 'SELECT * FROM NAME' }],
+    ['POST /sql/export', 'records', 'shown', { sql: 'SELECT * FROM NAME' }],
     ['GET /sql/tables/:name', 'view', 'hidden'],
     ['POST /declarations', 'change', 'denied', { text: '{}' }],
     ['GET /derived-topics', 'view', 'shown'],

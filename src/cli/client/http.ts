@@ -10,7 +10,7 @@ export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
 
 /** An idle connection is closed before a server or a proxy would close it, since their close could race with a new request. */
 const IDLE_MS = 4000
-const RUNS_QUERIES = /^\/api\/v1\/(sql$|declarations$|derived-topic)|\/erasures(\/preview)?$/
+const RUNS_QUERIES = /^\/api\/v1\/(sql$|sql\/export$|declarations$|derived-topic)|\/erasures(\/preview)?$/
 
 /** Returns a `fetch` for the target. Network and authentication failures become ApiErrors, also while the body is read. */
 export function fetchOf({ url: root, authorization, tls }: HttpTarget): Fetch {

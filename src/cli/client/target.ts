@@ -1,17 +1,14 @@
-/** Which broker a command talks to, and as whom: from flags, variables and defaults. */
+/** Which broker a command talks to, and as whom: from its connection options. */
 import { unescape } from 'node:querystring'
 import { createSecureContext } from 'node:tls'
 import type { SecureContext } from 'node:tls'
 import { mechanisms } from '../../client/sasl.ts'
 import type { Credentials, Login, Mechanism } from '../../client/sasl.ts'
-import { clientVariables } from '../../config/client-variables.ts'
 import type { Address } from '../../config/setting.ts'
 import { readPemFile } from '../../config/text-file.ts'
 import { usageError } from '../failure.ts'
-
-type Name = keyof typeof clientVariables
-export type TargetOptions = { readonly [N in Name]?: (N extends 'tls' ? boolean : string) | undefined }
-export type Environment = Readonly<Record<string, string | undefined>>
+import { connectionOf } from './connection-options.ts'
+import type { Connection, Environment, TargetOptions } from './connection-options.ts'
 
 export interface KafkaTarget extends Credentials {
   /** Tried in this order. */
@@ -37,32 +34,26 @@ export const HTTP_PORT = 9644
 const defaults = { broker: '127.0.0.1:9092', url: `127.0.0.1:${HTTP_PORT}` }
 const KAFKA_PORT = 9092
 
-/**
- * Resolves the target. The Kafka and HTTP addresses both come from one source (the flags, else the variables, else the defaults), so that a
- * command never mixes two clusters. `askPassword` is called if a user has no password, and returns null if it cannot ask. Throws ApiError.
- */
+/** `askPassword` is called if a user has no password, and returns null if it cannot ask. Throws ApiError. */
 export async function targetOf(
   options: TargetOptions,
   environment: Environment,
   askPassword: (user: string) => Promise<string | null> = async () => null,
 ): Promise<Target> {
-  const variable = (name: Name): string | undefined => environment[clientVariables[name]] || undefined
-  const given = (name: Exclude<Name, 'tls'>): string | undefined => options[name] ?? variable(name)
-  const { broker, url } =
-    [options, { broker: variable('broker'), url: variable('url') }].find(source => (source.broker ?? source.url) !== undefined) ?? defaults
-  const files = { ca: given('tlsCa'), cert: given('tlsCert'), key: given('tlsKey') }
-  const hasTls = options.tls ?? flagOf(variable('tls')) ?? Object.values(files).some(path => path !== undefined)
+  const given = connectionOf(options, environment)
+  const { broker, url }: Connection = (given.broker ?? given.url) === undefined ? defaults : given
+  const files = { ca: given.tlsCa, cert: given.tlsCert, key: given.tlsKey }
+  const hasTls = given.tls ?? Object.values(files).some(path => path !== undefined)
   const tls = (): SecureContext => contextOf(files)
-  const user = given('user')
-  const login = user === undefined ? null : { user, password: given('password') ?? (await askPassword(user)) ?? missingPassword(user) }
-  const token = given('token') ?? null
-  const mechanism = mechanismOf(given('mechanism'))
+  const { user, token = null, httpToken = null } = given
+  const login = user === undefined ? null : { user, password: given.password ?? (await askPassword(user)) ?? missingPassword(user) }
+  const mechanism = mechanismOf(given.mechanism)
   return {
     kafka:
       broker === undefined
         ? null
         : { addresses: broker.split(',').map(one => addressOf(one.trim(), hasTls, tls)), login, token, mechanism },
-    http: url === undefined ? null : httpOf(url, hasTls, tls, login, token ?? (environment['BAYOU_HTTP_TOKEN'] || null)),
+    http: url === undefined ? null : httpOf(url, hasTls, tls, login, token ?? httpToken),
   }
 }
 
@@ -114,11 +105,6 @@ function mechanismOf(text: string | undefined): Mechanism | null {
   const found = mechanisms.find(mechanism => mechanism === text.toUpperCase())
   if (found === undefined) throw usageError(`--mechanism or BAYOU_MECHANISM is "${text}": expected one of ${mechanisms.join(', ')}`)
   return found
-}
-
-function flagOf(text: string | undefined): boolean | undefined {
-  if (text !== undefined && !/^(true|false|1|0)$/i.test(text)) throw usageError(`BAYOU_TLS is "${text}": expected true or false`)
-  return text === undefined ? undefined : /^(true|1)$/i.test(text)
 }
 
 function missingPassword(user: string): never {

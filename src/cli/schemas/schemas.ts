@@ -12,7 +12,7 @@ import { hunksOf, linesOf } from '../../http/api/display/changes.ts'
 import { realEnv } from '../../runtime/real-env.ts'
 import { ImportSource } from '../../http/registry/import-source.ts'
 import { RemoteError, RemoteRegistry, basicAuthorization, subjectPath, versionPath } from '../../http/registry/remote-registry.ts'
-import { pairs, wholeNumber } from '../arguments.ts'
+import { namedValues, wholeNumber } from '../arguments.ts'
 import type { Pair } from '../arguments.ts'
 import { exitCodes } from '../exit-codes.ts'
 import { usageError } from '../failure.ts'
@@ -63,7 +63,11 @@ export function schemas(command: Command, cli: Cli): void {
   )
   const registering = sub('register <subject> <file>', 'register a schema from a file as a new version of a subject')
     .option('--type <type>', 'schema type: avro, protobuf or json (default: detected from the file, such as .avsc or .proto)', typeName)
-    .option('--reference <name=subject[:version]>', 'schema reference; uses the latest version unless one is given (repeatable)', pairs)
+    .option(
+      '--reference <name=subject[:version]>',
+      'schema reference; uses the latest version unless one is given (repeatable)',
+      namedValues,
+    )
     .option('--normalize', 'normalize the schema first')
     .option('--dry-run', 'check compatibility without registering the schema')
   onBroker(registering, cli, (session, options: RegisterOptions, subject: string) =>

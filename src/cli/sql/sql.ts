@@ -3,10 +3,12 @@ import { createReadStream } from 'node:fs'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../../http/api/contract/api-error.ts'
-import { csvOf } from '../../http/api/contract/sql-text.ts'
+import type { Input } from '../../http/api/contract/routes.ts'
+import { csvLines, csvOf } from '../../http/api/contract/sql-text.ts'
+import type { CsvReader } from '../../http/api/contract/sql-text.ts'
 import { rowsMax } from '../../http/api/contract/sql.ts'
 import type { SqlResult } from '../../http/api/contract/sql.ts'
-import { printable, withoutControls } from '../../config/printable.ts'
+import { withoutControls } from '../../config/printable.ts'
 import { acceptSqlComments, timeOf } from '../arguments.ts'
 import { usageError } from '../failure.ts'
 import type { Cli } from '../host.ts'
@@ -20,10 +22,13 @@ import { statementOf } from './statement.ts'
 interface SqlOptions {
   readonly file?: string
   readonly since?: number
-  readonly limit: number
+  readonly limit?: number
   readonly csv?: boolean
   readonly spreadsheet?: boolean
 }
+
+type Query = Input<'POST /sql/export'>
+type Printed = Pick<SqlResult, 'truncated' | 'warnings'> & { readonly rowCount: number }
 
 export function sql(command: Command, cli: Cli): void {
   command
@@ -34,13 +39,13 @@ export function sql(command: Command, cli: Cli): void {
       'query only records from the last 15m, 2h, 7d, etc., or since a timestamp such as 2026-12-01T00:00:00Z',
       since,
     )
-    .option('--limit <rows>', 'maximum number of rows to print, up to 100000', limit, 1000)
+    .option('--limit <rows>', 'maximum number of rows to print (default: all; 1000 on a terminal)', limit)
     .addOption(new Option('--csv', 'print CSV (default: on when the output is a pipe or a file)').conflicts('json'))
     .addOption(
       new Option('--spreadsheet', 'print CSV for spreadsheets, with text escaped so that it cannot run as a formula').conflicts('json'),
     )
   acceptSqlComments(command)
-  onBroker(command, cli, (session, options: SqlOptions, statement?: string) => run(session, options, statement, cli))
+  onBroker(command, cli, run)
 }
 
 function since(text: string): number {
@@ -51,29 +56,56 @@ function since(text: string): number {
 }
 
 function limit(text: string): number {
-  if (!/^0*[1-9]\d*$/.test(text) || Number(text) > rowsMax) throw new InvalidArgumentError(`Expected an integer from 1 to ${rowsMax}.`)
+  if (!/^0*[1-9]\d{0,11}$/.test(text)) throw new InvalidArgumentError('Expected a positive integer.')
   return Number(text)
 }
 
-async function run({ api, terminal, show }: Session, options: SqlOptions, argument: string | undefined, { host }: Cli): Promise<void> {
+async function run(session: Session, options: SqlOptions, argument: string | undefined): Promise<void> {
+  const { terminal } = session
   const statement = await readStatement(argument, options.file, terminal)
   if (statement.trim() === '') throw usageError('no SQL statement was given', 'For example: bayou sql "SELECT count(*) FROM orders"')
   const { signal } = terminal.closed
   terminal.progress(() => 'Running the query; press Ctrl-C to cancel')
-  let result: SqlResult
-  try {
-    result = await api.call('POST /sql', { sql: statement, since: options.since, limit: options.limit }, signal)
-  } catch (error) {
-    if (signal.aborted) return
-    if (!(error instanceof ApiError && error.code === 'NO_SUCH_ROUTE')) throw error
-    throw new ApiError(error.status, error.code, 'this broker does not support SQL queries', 'Upgrade the broker.')
-  }
-  show(result, () => print(result, options, terminal))
+  const query = { sql: statement, since: options.since, limit: options.limit }
+  const printed = await (terminal.isTerminal ? showResult : exportResult)(session, query, options).catch((error: unknown) => {
+    if (!signal.aborted) throw error
+  })
   await terminal.flushed()
-  if (signal.aborted) return
-  // Warnings go to the standard error even if it is not a terminal, so that scripts see them too.
-  for (const warning of [...result.warnings, ...(result.truncated ? [cutText(result.rows.length, options.limit)] : [])])
-    host.error(`bayou: warning: ${printable(warning)}\n`)
+  if (printed === undefined || signal.aborted) return
+  for (const warning of printed.warnings) terminal.warn(warning)
+  if (!printed.truncated) return
+  const cut = `the result was truncated after ${counted(printed.rowCount, 'row')}`
+  if (printed.rowCount === options.limit) return terminal.warn(`${cut}, as --limit says`)
+  throw new ApiError(422, 'SQL_RESULT_LIMIT', cut, 'A pipe or a file gets all rows. On a terminal, --limit shows up to 100000.')
+}
+
+/** A terminal gets a result of limited size, which is laid out as a whole. */
+async function showResult({ api, terminal, show }: Session, query: Query, options: SqlOptions): Promise<Printed> {
+  const result = await api.call('POST /sql', { ...query, limit: query.limit && Math.min(query.limit, rowsMax) }, terminal.closed.signal)
+  show(result, () => print(result, options, terminal))
+  return { ...result, rowCount: result.rows.length }
+}
+
+/** A pipe or a file gets the rows as they arrive. */
+async function exportResult({ api, terminal, json }: Session, query: Query, options: SqlOptions): Promise<Printed> {
+  const reader = readerOf(options)
+  let head!: Omit<SqlResult, 'rows'>
+  let rowCount = 0
+  for await (const { result, rows } of api.stream('POST /sql/export', query, terminal.closed.signal)) {
+    head = result ?? head
+    const { columns } = head
+    if (!json) await terminal.write((result === undefined ? csvLines : csvOf)({ columns, rows }, reader))
+    else if (result !== undefined) await terminal.write(withoutControls(`${JSON.stringify(result).slice(0, -1)},"rows":[`))
+    else await terminal.write((rowCount === 0 ? '' : ',') + withoutControls(JSON.stringify(rows).slice(1, -1)))
+    rowCount += rows.length
+    terminal.progress(terminal.isFile ? () => `Wrote ${counted(rowCount, 'row')}` : null)
+  }
+  if (json) await terminal.write(']}\n')
+  return { ...head, rowCount }
+}
+
+function readerOf({ spreadsheet }: SqlOptions): CsvReader {
+  return spreadsheet === true ? 'spreadsheet' : 'program'
 }
 
 async function readStatement(argument: string | undefined, file: string | undefined, terminal: Terminal): Promise<string> {
@@ -86,21 +118,11 @@ async function readStatement(argument: string | undefined, file: string | undefi
   return await statementOf(stdin, 'standard input')
 }
 
-function print(result: SqlResult, { csv, spreadsheet }: SqlOptions, terminal: Terminal): void {
-  if (csv === true || spreadsheet === true || !terminal.isTerminal) {
-    const text = csvOf(result, spreadsheet === true ? 'spreadsheet' : 'program')
-    return void terminal.write(terminal.isTerminal ? text.split(/\r?\n/).map(withoutControls).join('\n') : text)
-  }
+function print(result: SqlResult, options: SqlOptions, terminal: Terminal): void {
+  if (options.csv === true || options.spreadsheet === true)
+    return void terminal.write(csvOf(result, readerOf(options)).split(/\r?\n/).map(withoutControls).join('\n'))
   const isCut = printResult(terminal, result)
   const versions = result.tables.flatMap(({ name, version }) => (version === null ? [] : [`, ${name} at version ${version}`]))
   const summary = `${counted(result.rows.length, 'row')} in ${(result.elapsedMs / 1000).toFixed(2)} s${versions.join('')}.`
   terminal.note(isCut ? `${summary} Long values are truncated; use --csv or --json to print them in full.` : summary)
-}
-
-function cutText(rows: number, most: number): string {
-  const cut = `the result was truncated after ${counted(rows, 'row')}`
-  if (rows < most) return `${cut}, because it reached the maximum result size. Select fewer columns.`
-  return most < rowsMax
-    ? `${cut}. Use --limit to get up to ${rowsMax} rows.`
-    : `${cut}. To get more rows, read the table through the Iceberg catalog.`
 }

@@ -7,7 +7,7 @@ import stringWidth from 'string-width'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import { withoutControls } from '../../config/printable.ts'
 import { decodeText } from '../../config/text-file.ts'
-import type { Environment } from '../client/target.ts'
+import type { Environment } from '../client/connection-options.ts'
 import { usageError } from '../failure.ts'
 import { linesOf } from '../lines.ts'
 
@@ -32,6 +32,7 @@ const PROGRESS_DELAY_MS = 300
 const PROGRESS_MS = 100
 const SPINNER = '⠋⠙⠹⠸⠼⠴⠦⠧⠇⠏'
 const CLEAR_LINE = '\r\u001B[2K'
+const CLEAR_SCREEN = '\u001B[H\u001B[2J'
 /** A longer cell does not widen its column. */
 const COLUMN_WIDTH_MAX = 60
 
@@ -80,6 +81,12 @@ export class Terminal {
 
   line(...cells: readonly Cell[]): void {
     void this.write(`${cells.map(cell => this.styled(cell)).join('')}\n`)
+  }
+
+  /** Begins an output that replaces the last one on a terminal, and follows it elsewhere. */
+  newScreen(): void {
+    void this.write(this.isTerminal && this.#showsProgress ? CLEAR_SCREEN : '\n')
+    this.line({ text: new Date().toISOString(), style: 'dim' })
   }
 
   json(value: unknown): void {

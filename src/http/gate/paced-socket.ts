@@ -13,6 +13,8 @@ import type { FairScheduler } from './fair-scheduler.ts'
 const HEAD_END = Buffer.from('\r\n\r\n')
 /** A body in tiny chunks takes a millisecond to parse at this size. */
 const SLICE_BYTES = 16 * 1024
+/** How long a refused client may pause while it sends the rest of its body. */
+const LINGER_MS = 5000
 
 export class PacedSocket extends Duplex {
   readonly remoteAddress: string | undefined
@@ -22,6 +24,7 @@ export class PacedSocket extends Duplex {
   readonly #scheduler: FairScheduler
   /** The open requests. There may be two, because a slice can contain the end of one body and the head of the next request. */
   readonly #open = new Set<IncomingMessage>()
+  #last: IncomingMessage | undefined
   /** The holder of the connection's last request, or the client's address until a request has shown one. */
   #holder: string
   #unparsed: Buffer | null = null
@@ -55,6 +58,7 @@ export class PacedSocket extends Duplex {
   /** No later request is read until the signal aborts. */
   serve(request: IncomingMessage, until: AbortSignal): void {
     if (until.aborted) return
+    this.#last = request
     this.#open.add(request)
     until.addEventListener('abort', () => {
       this.#open.delete(request)
@@ -74,9 +78,16 @@ export class PacedSocket extends Duplex {
     return this
   }
 
-  /** The server calls this after the last response. */
+  /**
+   * The server calls this after the last response. If the request was refused before its body had arrived, the rest is read and dropped,
+   * within the server's time limit for a request. Closing at once would reset the connection, and the client would not see the response.
+   */
   destroySoon(): void {
-    this.end(() => this.destroy())
+    if (this.#last?.complete !== false || this.#hasClientEnded) return void this.end(() => this.destroy())
+    this.#unparsed = null
+    // The socket closes by itself once both sides have ended.
+    this.#socket.removeAllListeners('data').setTimeout(LINGER_MS).resume()
+    this.end()
   }
 
   override _read(): void {

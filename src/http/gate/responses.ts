@@ -5,7 +5,7 @@
 import { once } from 'node:events'
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { Clock } from '../../../storage/env.ts'
-import { PIECE_SIZE, jsonPieces, sizeOf } from '../json-pieces.ts'
+import { EncodedObject, PIECE_SIZE, jsonPieces, sizeOf } from '../json-pieces.ts'
 import { UNREAD_MS } from './holdings.ts'
 import type { Hold } from './holdings.ts'
 import type { Reply, StreamEvent } from './route.ts'
@@ -79,7 +79,7 @@ export class ResponseWriter {
     const head = `${name === undefined ? '' : `event: ${name}\n`}data: `
     const size = sizeOf(data)
     const lease = this.hold?.count(size)
-    if (size <= PIECE_SIZE) await this.#write(`${head}${JSON.stringify(data)}\n\n`, Infinity)
+    if (size <= PIECE_SIZE) await this.#write(`${head}${data instanceof EncodedObject ? data.text : JSON.stringify(data)}\n\n`, Infinity)
     else {
       await this.#write(head, Infinity)
       for await (const piece of jsonPieces(data, this.#clock, WRITE_SIZE)) await this.#write(piece, Infinity)

@@ -1,6 +1,5 @@
 /** A DuckDB instance that can access only the scratch folder. Its settings are locked, except for those of the optimizer. */
 import type { DuckDBConnection, DuckDBInstance } from '@duckdb/node-api'
-import { resultBytesMax } from '../calls.ts'
 import type { Call, ChildLimits, Selected } from '../calls.ts'
 import { SqlError, pastLimit, pastMemory } from '../errors.ts'
 import { literal } from '../sql-text.ts'
@@ -8,17 +7,14 @@ import { duckdb } from './duckdb.ts'
 import { hintFor } from './hints.ts'
 import { bytesAsText, inspect } from './inspect.ts'
 import { defineLastValues } from './last-values.ts'
-import { jsonValue } from './json-values.ts'
 import { disabledOptimizers } from './mount.ts'
 import type { Supply } from './scan/local-files.ts'
 import { planSettings } from './scan/plan.ts'
 import { Tables } from './scan/tables.ts'
+import { selectRows } from './select-rows.ts'
 
 type SendRows = (rows: string) => Promise<void>
-type Rows = Selected & { readonly batches: readonly string[] }
 
-/** Size of a message with rows. It is small because the broker parses each message in one turn of its event loop. */
-const MESSAGE_BYTES = 128 * 1024
 /** Memory of Node and DuckDB without any data. A third of the remaining memory is reserved for what `memory_limit` does not count. */
 const IDLE_BYTES = 128 * 1024 * 1024
 const ERROR_LENGTH_MAX = 4000
@@ -99,7 +95,9 @@ export class Database {
         return null
       }
       if (name === 'select') {
-        const { batches, ...selected } = await this.#tables.select(input, () => this.#select(input.sql, input.limit))
+        const { batches, ...selected } = await this.#tables.select(input, () =>
+          selectRows(this.#connection, input, this.#limits.spillBytes),
+        )
         for (const batch of batches) await this.#sendRows(batch)
         return selected
       }
@@ -109,35 +107,6 @@ export class Database {
     } catch (error) {
       throw error instanceof SqlError ? error : this.#explained(error as Error, name === 'inspect' ? input.sql : '')
     }
-  }
-
-  async #select(sql: string, limit: number): Promise<Rows> {
-    const result = await this.#connection.stream(sql)
-    const types = result.columnTypes()
-    const columns = result.columnNames().map((name, index) => ({ name, type: types[index]!.alias ?? types[index]!.toString() }))
-    const batches: string[] = []
-    let batch: string[] = []
-    let [count, bytes, batchedBytes] = [0, 0, 0]
-    const ended = (cutAt: Selected['cutAt']): Rows => {
-      if (batch.length > 0) batches.push(batch.join(','))
-      result.closeSync()
-      return { columns, rowCount: count, cutAt, batches }
-    }
-    for await (const chunk of result) {
-      for (let index = 0; index < chunk.rowCount; index++, count++) {
-        if (count === limit) return ended('rows')
-        const row = JSON.stringify(chunk.getRowValues(index).map((value, column) => jsonValue(value, types[column]!)))
-        bytes += Buffer.byteLength(row) + 1
-        if (bytes > resultBytesMax && count > 0) return ended('bytes')
-        if (bytes > resultBytesMax) throw new SqlError('result', 'the first row has more than 16 MiB', 'Select less, or parts of values.')
-        batch.push(row)
-        if (bytes - batchedBytes < MESSAGE_BYTES) continue
-        batches.push(batch.join(','))
-        batch = []
-        batchedBytes = bytes
-      }
-    }
-    return ended(null)
   }
 
   #explained(error: Error, sql: string): SqlError {

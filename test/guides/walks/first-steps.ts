@@ -85,6 +85,22 @@ export const walks: Walks = {
     await reader.block('dlq.jobs', { prints: /Created topic dlq.jobs[^]*Completed updating config for group workers/ })
   },
 
+  async 'docs/INCIDENTS.md'(reader) {
+    const record = (time: string, id: number, total: string): string =>
+      JSON.stringify({ key: `${id}`, value: `{"id":${id},"total":${total}}`, timestamp: Date.parse(`2026-12-01T${time}:00Z`) })
+    reader.write(
+      'orders.jsonl',
+      [record('13:50', 1, '5'), record('14:05', 2, '7'), record('14:20', 3, '9'), record('14:40', 4, '3')].join('\n'),
+    )
+    await reader.sh('bayou serve\nbayou produce orders --records < orders.jsonl\necho failed | bayou produce orders-dead')
+    await reader.sh('bayou groups reset billing --topic orders --to latest')
+    await reader.block('bayou consume', { prints: /^0\t1\t.*"id":2.*\n0\t2\t.*"id":3.*\n$/ })
+    await reader.block('--set-header', { prints: /Copied 2 records from orders to orders-replay/ })
+    await reader.block('--group drain', { prints: /Copied 1 record from/ })
+    await reader.block('--group drain', { prints: /Copied 0 records from/ })
+    await reader.block('--watch', { until: /^Lag +1$/m })
+  },
+
   async 'docs/TROUBLESHOOTING.md'(reader) {
     await reader.sh(`bayou serve\n${produceOrders}`)
     await reader.block('bayou doctor', { soon: /All brokers are ready[^]*^0 errors/m })

@@ -63,6 +63,7 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     'GET /topics/:topic/table/offsets': ofTable,
     'GET /topics/:topic/table/version': ofTable,
     'POST /sql': { acl: 'each', auditedAs: 'SQL' },
+    'POST /sql/export': { acl: 'each', auditedAs: 'SQL' },
     'GET /sql/tables/:name': { ...ofTable, acl: 'each', auditedAs: 'SQL' },
     'GET /derived-topics': { acl: 'each' },
     'POST /derived-topics': { acl: ({ name }) => onTopic('WRITE', name), auditedAs: 'Derive' },

@@ -8,7 +8,7 @@ import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.t
 import { FileGoneError } from '../../../../storage/partition/fetch-ahead.ts'
 import { attachConfigOf } from '../../../topics/attachments.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
-import { EncodedList } from '../../json-pieces.ts'
+import { EncodedList, EncodedObject } from '../../json-pieces.ts'
 import { mirrorWarnings } from '../../../link/halted-mirrors.ts'
 import { attachedFields } from '../../../sql/attached-fields.ts'
 import type { Column } from '../../../sql/calls.ts'
@@ -19,12 +19,14 @@ import { headStart, likelyTopics } from '../../../sql/head-start.ts'
 import type { Job } from '../../../sql/job.ts'
 import { runQuery } from '../../../sql/query.ts'
 import type { Answer, Query, Topics } from '../../../sql/query.ts'
+import type { ResultFile } from '../../../sql/result-files.ts'
 import { typeText } from '../../../sql/sql-text.ts'
 import { fieldsOf, tableOf } from '../../../sql/tables.ts'
 import type { Table } from '../../../sql/tables.ts'
 import { viewOf } from '../../../sql/views.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import { ApiError } from '../contract/api-error.ts'
+import type { Checked } from '../contract/routes.ts'
 import type { sqlRoutes } from '../contract/sql.ts'
 import { appendedWarnings, chainOf, failureWarnings, hidingSources, lacksOf } from '../derived/lacks.ts'
 import type { Operations } from '../kafka/calls.ts'
@@ -49,14 +51,17 @@ const problems: Record<SqlErrorKind, readonly [status: number, code: string]> = 
 }
 
 export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = {
-  async 'POST /sql'({ sql, since, limit }, context) {
-    const startMs = context.clock.monotonic()
-    const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since) }
-    const [long, { warningCodes: _, ...answer }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
-    answer.warnings.push(...answer.tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
+  async 'POST /sql'(input, context) {
+    const { rows, ...result } = await resultOf(input, context)
     // The rows are already encoded as JSON. The response contains them as an ordinary list of rows.
-    const rows = new EncodedList(answer.rows) as unknown as unknown[][]
-    return { ...answer, rows, elapsedMs: Math.round(context.clock.monotonic() - startMs) }
+    return { ...result, rows: new EncodedList(rows) as unknown as unknown[][] }
+  },
+
+  async *'POST /sql/export'({ limit = 2 ** 40, ...input }, context) {
+    const file = context.parts.sql.results.create(context.signal)
+    const { rows, ...result } = await resultOf({ ...input, limit }, context, file)
+    yield { result, rows: [] }
+    for await (const batch of file.isUsed ? file.batches() : rows) yield new EncodedObject(`{"rows":[${batch}]}`) as never
   },
 
   async 'GET /sql/tables/:name'({ name }, context) {
@@ -86,6 +91,18 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
       throw apiErrorOf(error)
     }
   },
+}
+
+async function resultOf(
+  { sql, since, limit }: Checked<'POST /sql'>,
+  context: BrokerContext,
+  file?: ResultFile,
+): Promise<Omit<Answer, 'warningCodes'> & { elapsedMs: number }> {
+  const startMs = context.clock.monotonic()
+  const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since), file }
+  const [long, { warningCodes: _, ...answer }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
+  answer.warnings.push(...answer.tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
+  return { ...answer, elapsedMs: Math.round(context.clock.monotonic() - startMs) }
 }
 
 /**

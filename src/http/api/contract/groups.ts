@@ -1,5 +1,6 @@
 /** Routes for classic, consumer, share and streams groups. */
 import { z } from 'zod'
+import { cursor } from './records.ts'
 import { done, kafkaString, offset, partition, time, topicName } from './route.ts'
 import type { Routes } from './route.ts'
 
@@ -103,14 +104,24 @@ export const groupRoutes = {
       topic: topicName.optional().describe('Topic to reset. Defaults to all topics for which the group has offsets.'),
       partitions: z.array(partition).min(1).max(100_000).optional().describe('Partitions of `topic` to reset. Defaults to all.'),
       to: z
-        .union([z.enum(['earliest', 'latest']), z.strictObject({ offset }), z.strictObject({ time }), z.strictObject({ shift: z.int() })], {
-          error: 'must be "earliest", "latest", {"offset": n}, {"time": t} or {"shift": n}',
-        })
+        .union(
+          [
+            z.enum(['earliest', 'latest']),
+            z.strictObject({ offset }),
+            z.strictObject({ time }),
+            z.strictObject({ shift: z.int() }),
+            z.strictObject({ cursor }),
+          ],
+          {
+            error: 'must be "earliest", "latest", {"offset": n}, {"time": t}, {"shift": n} or {"cursor": c}',
+          },
+        )
         .describe('Position to reset to. An out-of-range offset is clamped to the start or end of the partition.'),
       preview: z.boolean().default(false).describe('Return the new offsets without applying them.'),
     }),
     output: z.object({
       isApplied: z.boolean(),
+      isNew: z.boolean().describe('Whether the group did not exist, so that the reset creates it.'),
       partitions: z.array(z.object({ topic: z.string(), partition, from: offset.nullable(), to: offset, lag: z.int() })),
     }),
   },

@@ -54,7 +54,7 @@ export const newRecord = z.strictObject({
 })
 export type NewRecord = z.input<typeof newRecord>
 
-const cursor = z
+export const cursor = z
   .string()
   .max(200_000)
   .regex(/^(\d{1,9}:\d{1,15}(,\d{1,9}:\d{1,15})*)?$/, { error: 'a cursor is a list of partition:offset, such as 0:15,1:20' })
@@ -117,6 +117,8 @@ export const recordRoutes = {
         .boolean()
         .default(false)
         .describe("Stop at the topic's current end offsets. The start position then defaults to `earliest`."),
+      untilOffset: offset.optional().describe('With `untilEnd`: stop before this offset in each partition.'),
+      untilTime: time.optional().describe('With `untilEnd`: stop before the first record of each partition that is at least this new.'),
     }),
     output: z.object({ records: z.array(record), cursor, warning: leftOut }),
   },

@@ -29,21 +29,33 @@ const result = z.object({
 })
 export type SqlResult = z.infer<typeof result>
 
+const statement = z.strictObject({
+  sql: z
+    .string()
+    .min(1, { error: 'the statement is empty' })
+    .max(statementLengthMax, { error: 'the statement must be at most 100,000 characters long' })
+    .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' }),
+  since: time.optional().describe('Include only records at or after this timestamp: Unix milliseconds, or ISO 8601 with a time zone.'),
+})
+
 export const sqlRoutes = {
   'POST /sql': {
     id: 'runSql',
     summary: 'Run one DuckDB SQL query over all committed records of the topics that it references',
     exposes: 'records',
-    input: z.strictObject({
-      sql: z
-        .string()
-        .min(1, { error: 'the statement is empty' })
-        .max(statementLengthMax, { error: 'the statement must be at most 100,000 characters long' })
-        .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' }),
-      since: time.optional().describe('Include only records at or after this timestamp: Unix milliseconds, or ISO 8601 with a time zone.'),
-      limit: z.int().min(1).max(rowsMax).default(1000),
-    }),
+    input: statement.extend({ limit: z.int().min(1).max(rowsMax).default(1000) }),
     output: result,
+  },
+  'POST /sql/export': {
+    id: 'exportSql',
+    summary: 'Run one DuckDB SQL query, and stream its whole result',
+    exposes: 'records',
+    isStream: true,
+    input: statement.extend({ limit: z.int().min(1).optional().describe('Stop after this many rows.') }),
+    output: z.object({
+      result: result.omit({ rows: true }).optional().describe('Present only in the first event, which has no rows.'),
+      rows: result.shape.rows,
+    }),
   },
   'GET /sql/tables/:name': {
     id: 'describeSqlTable',

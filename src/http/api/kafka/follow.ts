@@ -1,6 +1,7 @@
 /** Streams the records of a topic as they arrive. */
 import type { TopicRecord } from '../contract/records.ts'
 import type { Checked, Output } from '../contract/routes.ts'
+import { invalid } from './calls.ts'
 import type { Context } from './calls.ts'
 import { topicOf } from './partitions.ts'
 import { cursorOf, positionsOf, positionsToEnd, scanOptions } from './positions.ts'
@@ -16,6 +17,7 @@ const NEW_PARTITIONS_MS = 10_000
 export async function* followRecords(input: Checked<Key>, context: Context): AsyncGenerator<Output<Key>> {
   const { clock } = context
   const { topic, untilEnd } = input
+  if (!untilEnd && (input.untilOffset ?? input.untilTime) !== undefined) throw invalid('untilOffset and untilTime require untilEnd')
   // A stream that starts at the first record and never ends needs no end offsets, so it need not ask the source of a mirror.
   const { positions, ...leftOut } = untilEnd
     ? await positionsToEnd(input, context, 'source')
@@ -35,7 +37,8 @@ export async function* followRecords(input: Checked<Key>, context: Context): Asy
     })
     left -= records.length
     await reader.finish(records)
-    if (records.length > 0) yield { records, cursor: cursorOf(ranges) }
+    // The last cursor also passes the transaction markers at the end, so that a group which commits it has no lag.
+    if (records.length > 0 || scan.isDone) yield { records, cursor: cursorOf(ranges) }
     if (clock.monotonic() - checkedMs < NEW_PARTITIONS_MS) continue
     checkedMs = clock.monotonic()
     for (const { partitionIndex } of (await topicOf(context, topic)).partitions.slice(ranges.length)) {

@@ -16,6 +16,7 @@ import { describeGroups, findGroup, listGroups } from './group-members.ts'
 import type { DescribedGroup } from './group-members.ts'
 import { boundsOf, byTopic, keyOf, knownTopics, offsetsAt, placesOf, timeOf, topicOf, within } from './partitions.ts'
 import type { Place } from './partitions.ts'
+import { offsetsIn } from './positions.ts'
 
 type Reset = 'POST /groups/:group/reset'
 
@@ -85,6 +86,8 @@ async function resetOffsets(
   context: Context,
 ): Promise<Output<Reset>> {
   if (topic === undefined && wanted !== undefined) throw invalid('partitions: a topic must also be specified')
+  const atCursor = typeof to === 'object' && 'cursor' in to ? offsetsIn(to.cursor) : null
+  if (topic === undefined && atCursor !== null) throw invalid('cursor: a topic must also be specified')
   const group = await findGroup(context, id)
   if (group === undefined && topic === undefined) throw missing(id, 'Specify a topic to create the group.')
   const committed = (await offsetsOfGroups(context, group === undefined ? [] : [group])).get(id) ?? []
@@ -102,17 +105,18 @@ async function resetOffsets(
   const current = new Map(committed.map(offset => [keyOf(offset), offset.offset]))
   const partitions = places.map((place, index) => {
     const from = current.get(keyOf(place)) ?? null
-    const target = within(bounds[index]!, targetOf(to, from, atTime[index] ?? -1, place))
+    const target = within(bounds[index]!, targetOf(to, from, atTime[index] ?? atCursor?.get(place.partition) ?? 0, place))
     return { ...place, from, to: target, lag: bounds[index]!.end - target }
   })
   if (!preview) for (const some of inChunks(partitions, PARTITIONS_PER_REQUEST)) await commit(context, id, group?.type === 'share', some)
-  return { isApplied: !preview, partitions }
+  return { isApplied: !preview, isNew: group === undefined, partitions }
 }
 
-function targetOf(to: Checked<Reset>['to'], from: number | null, atTime: number, { topic, partition }: Place): number {
+/** `found` is the offset of the time or of the cursor. */
+function targetOf(to: Checked<Reset>['to'], from: number | null, found: number, { topic, partition }: Place): number {
   if (typeof to === 'string') return to === 'earliest' ? 0 : Infinity
   if ('offset' in to) return to.offset
-  if ('time' in to) return atTime === -1 ? Infinity : atTime
+  if (!('shift' in to)) return found === -1 ? Infinity : found
   if (from === null)
     throw invalid(
       `partition ${partition} of ${topic} has no committed offset to shift`,

@@ -7,6 +7,7 @@ import type { Bounds, OffsetOptions } from './partitions.ts'
 import type { Range, ScanOptions } from './scan.ts'
 
 type Reading = Omit<Checked<'GET /topics/:topic/records'>, 'direction' | 'limit'>
+type Until = Pick<Checked<'GET /topics/:topic/records/follow'>, 'untilOffset' | 'untilTime'>
 
 export interface Position extends Bounds {
   readonly partition: number
@@ -31,7 +32,7 @@ export async function positionsOf(
   const places = placesOf(await topicOf(context, topic), partition === undefined ? undefined : [partition])
   const atTime = time === undefined ? null : await offsetsAt(context, places, timeOf(time), { isCommitted, of })
   const bounds = await boundsOf(context, places, { isCommitted, of })
-  const atCursor = cursor === undefined ? null : new Map(cursor.split(',').map(pair => pair.split(':').map(Number) as [number, number]))
+  const atCursor = cursor === undefined ? null : offsetsIn(cursor)
   const wanted = (number: number, index: number): number => {
     if (atTime !== null) return atTime[index] === -1 ? Infinity : atTime[index]!
     if (atCursor !== null) return atCursor.get(number) ?? 0
@@ -45,20 +46,26 @@ export async function positionsOf(
 }
 
 /**
- * Like `positionsOf`, for a reading that goes to the end. `warning` is set if an open transaction makes that end earlier than the topic's.
+ * Like `positionsOf`, for a reading that goes to the end, or to an earlier offset or time. `warning` is set if an open transaction makes it
+ * end before that.
  */
 export async function positionsToEnd(
-  input: Reading,
+  input: Reading & Until,
   context: Context,
   of: 'source' | 'fresh copy',
 ): Promise<{ positions: Position[]; warning?: string }> {
-  const { topic, partition } = input
-  if (!scanOptions(input).isCommitted) return { positions: await positionsOf(input, 'earliest', context, of) }
+  const { topic, partition, untilOffset = Infinity, untilTime } = input
   const places = placesOf(await topicOf(context, topic), partition === undefined ? undefined : [partition])
+  const options = { of: of === 'source' ? of : 'copy' } as const
   // The high watermarks come first, so that records which arrive meanwhile do not look as if they were held back.
-  const highWatermarks = await offsetsAt(context, places, LATEST, { of: of === 'source' ? of : 'copy' })
-  const positions = await positionsOf(input, 'earliest', context, of)
-  const cut = positions.map((one, index) => ({ ...one, left: (highWatermarks[index] ?? 0) - one.end })).filter(({ left }) => left > 0)
+  const highWatermarks = scanOptions(input).isCommitted ? await offsetsAt(context, places, LATEST, options) : []
+  const atTime = untilTime === undefined ? [] : await offsetsAt(context, places, timeOf(untilTime), options)
+  const stops = places.map((_, index) => Math.min(untilOffset, (atTime[index] ?? -1) === -1 ? Infinity : atTime[index]!))
+  const all = await positionsOf(input, 'earliest', context, of)
+  const positions = all.map((one, index) => ({ ...one, end: Math.min(one.end, Math.max(one.offset, stops[index] ?? Infinity)) }))
+  const cut = all
+    .map((one, index) => ({ ...one, left: Math.min(highWatermarks[index] ?? 0, stops[index] ?? 0) - one.end }))
+    .filter(({ left }) => left > 0)
   const [first] = cut
   if (first === undefined) return { positions }
   const where = `offset ${first.end} of partition ${first.partition}${cut.length > 1 ? ` (${cut.length} partitions are affected)` : ''}`
@@ -77,4 +84,9 @@ export function cursorOf(ranges: readonly Pick<Range, 'partition' | 'from'>[]): 
     .filter(({ from }, index) => from > 0 || index === 0)
     .map(({ partition, from }) => `${partition}:${from}`)
     .join(',')
+}
+
+/** The counterpart of `cursorOf`: the offsets by partition. */
+export function offsetsIn(cursor: string): Map<number, number> {
+  return new Map(cursor.split(',').map(pair => pair.split(':').map(Number) as [number, number]))
 }

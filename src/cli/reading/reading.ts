@@ -1,0 +1,141 @@
+/** What `consume` and `copy` share: the options that select records, and the stream of those records. */
+import type { Command } from 'commander'
+import type { ApiError } from '../../http/api/contract/api-error.ts'
+import type { Input, Output } from '../../http/api/contract/routes.ts'
+import { position, wholeNumber } from '../arguments.ts'
+import type { Position } from '../arguments.ts'
+import { usageError } from '../failure.ts'
+import type { Session } from '../session.ts'
+import { timeText } from '../terminal/units.ts'
+import { GroupProgress } from './group-progress.ts'
+import { Retries } from './retries.ts'
+
+export interface ReadingOptions {
+  readonly from?: Position
+  readonly until?: Position
+  readonly count?: number
+  readonly partition?: number
+  readonly group?: string
+  readonly uncommitted?: boolean
+}
+
+const FOLLOW = 'GET /topics/:topic/records/follow'
+type Request = Input<typeof FOLLOW>
+export type ReadEvent = Output<typeof FOLLOW>
+
+export interface Reading {
+  /** Ends at the end of the selection, or when `signal` aborts. It survives the restart of a broker. */
+  events(options: { readonly decode: boolean }): AsyncGenerator<ReadEvent>
+  /** Says that all records before the cursor of an event are dealt with. The group, if there is one, then commits it. */
+  done(cursor: string): void
+  /** Aborted when the output is closed, a commit has failed, or the user has interrupted a command that has a group. */
+  readonly signal: AbortSignal
+}
+
+const LAST_MAX = 10_000
+
+export function addReadingOptions(command: Command, defaults: { readonly from: string; readonly until: string }): Command {
+  return command
+    .option(
+      '-f, --from <position>',
+      `where to start: earliest, latest, an offset, -10 for the last ten records, a duration ago (15m) or a timestamp (default: ${defaults.from})`,
+      position,
+    )
+    .option(
+      '-u, --until <position>',
+      `stop before this offset or time, or at latest, the current end (default: ${defaults.until})`,
+      position,
+    )
+    .option('-n, --count <number>', 'exit after this many records', wholeNumber)
+    .option('-p, --partition <number>', 'read only this partition (default: all)', wholeNumber)
+    .option('-g, --group <id>', "start at this consumer group's offsets, and commit the progress to it")
+    .option('--uncommitted', 'include records from open and aborted transactions (read_uncommitted)')
+}
+
+/** Calls `work`, and then waits for the last commit of the group. Throws ApiError. */
+export async function withReading(
+  session: Session,
+  topic: string,
+  options: ReadingOptions,
+  work: (reading: Reading) => Promise<void>,
+): Promise<void> {
+  const { from, until, count, partition, group } = options
+  const request: Request = { topic, partition, isolation: options.uncommitted === true ? 'uncommitted' : 'committed', ...endOf(until) }
+  for (const [flag, wanted] of Object.entries({ '--from': from, '--until': until })) await checkOffset(session, request, flag, wanted)
+  using progress = group === undefined ? null : new GroupProgress(session, { group, topic, partition })
+  const start = progress === null ? await startOf(session, request, from) : { cursor: await progress.begin(from) }
+  const signal = AbortSignal.any([session.terminal.closed.signal, ...(progress === null ? [] : [progress.signal])])
+  try {
+    await work({
+      events: ({ decode }) => eventsOf(session, { ...request, limit: count, ...(decode && { decode }) }, start, signal),
+      done: cursor => progress?.advance(cursor),
+      signal,
+    })
+  } finally {
+    await progress?.finish()
+  }
+}
+
+/** Refuses an offset that no partition has reached. It is usually a Unix time. */
+export function offsetBeyondEnd(flag: string, offset: number, end: number): ApiError {
+  return usageError(
+    `${flag} ${offset} is beyond the end of every partition; the highest end offset is ${end}`,
+    `Write @${offset} for a Unix time, or latest for the end.`,
+  )
+}
+
+async function checkOffset({ api }: Session, { topic, partition }: Request, flag: string, wanted: Position | undefined): Promise<void> {
+  if (typeof wanted !== 'object' || !('offset' in wanted)) return
+  const { partitions } = await api.call('GET /topics/:topic', { topic })
+  const ends = partitions.flatMap(one => (one.partition === (partition ?? one.partition) ? [one.endOffset ?? Infinity] : []))
+  const end = ends.reduce((most, one) => Math.max(most, one), 0)
+  if (ends.length > 0 && wanted.offset > end) throw offsetBeyondEnd(flag, wanted.offset, end)
+}
+
+function endOf(until: Position | undefined): Partial<Request> {
+  if (until === undefined || until === 'latest') return { untilEnd: until === 'latest' }
+  if (until === 'earliest' || 'shift' in until) throw usageError('--until must be an offset, a duration ago, a timestamp or latest')
+  if ('offset' in until) return { untilEnd: true, untilOffset: until.offset }
+  if (until.time > Date.now())
+    throw usageError(`--until ${timeText(until.time)} is in the future`, 'Use --until latest for the current end.')
+  return { untilEnd: true, untilTime: until.time }
+}
+
+async function startOf({ api }: Session, { topic, partition, isolation }: Request, from: Position | undefined): Promise<Partial<Request>> {
+  if (from === undefined || typeof from === 'string') return { from }
+  if (!('shift' in from)) return from
+  if (from.shift >= 0 || from.shift < -LAST_MAX)
+    throw usageError(
+      `--from ${from.shift < 0 ? '' : '+'}${from.shift} is out of range: a relative offset must be between -1 and -${LAST_MAX}`,
+      'For example, --from -10 reads the last ten records.',
+    )
+  const last = { topic, partition, isolation, from: 'latest', limit: -from.shift, truncate: 1 } as const
+  return { cursor: (await api.call('GET /topics/:topic/records', last)).previous }
+}
+
+async function* eventsOf(
+  { api, terminal }: Session,
+  request: Request,
+  start: Partial<Request>,
+  signal: AbortSignal,
+): AsyncGenerator<ReadEvent> {
+  let { limit } = request
+  const retries = new Retries(terminal)
+  // A pending fetch may take seconds. Closing its connection ends it.
+  signal.addEventListener('abort', () => api[Symbol.dispose]())
+  while (limit !== 0 && !signal.aborted) {
+    try {
+      for await (const event of api.stream(FOLLOW, { ...request, ...start, limit }, signal)) {
+        if (signal.aborted) return
+        yield event
+        limit &&= limit - event.records.length
+        start = { cursor: event.cursor }
+        retries.noteSuccess()
+      }
+      return
+    } catch (error) {
+      if (signal.aborted) return
+      await retries.after(error)
+    }
+  }
+}

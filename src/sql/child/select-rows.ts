@@ -1,0 +1,56 @@
+/** Runs a query, and collects its rows as JSON: in memory, or in a file if they are too many for that. */
+import { appendFileSync, rmSync } from 'node:fs'
+import type { DuckDBConnection } from '@duckdb/node-api'
+import { resultBytesMax, resultPath } from '../calls.ts'
+import type { Calls, Selected } from '../calls.ts'
+import { SqlError, pastLimit } from '../errors.ts'
+import { jsonValue } from './json-values.ts'
+
+/** Each batch has the JSON of some rows, with commas between them. */
+type Rows = Selected & { readonly batches: readonly string[] }
+
+/** Size of a batch. It is small because the broker handles each one in one turn of its event loop. */
+const BATCH_BYTES = 128 * 1024
+
+export async function selectRows(
+  connection: DuckDBConnection,
+  { sql, limit, maySpill = false }: Parameters<Calls['select']>[0],
+  spillBytes: number,
+): Promise<Rows> {
+  // A statement may run several times.
+  if (maySpill) rmSync(resultPath, { force: true })
+  const result = await connection.stream(sql)
+  using _ = { [Symbol.dispose]: () => result.closeSync() }
+  const types = result.columnTypes()
+  const columns = result.columnNames().map((name, index) => ({ name, type: types[index]!.alias ?? types[index]!.toString() }))
+  const batches: string[] = []
+  const batch: string[] = []
+  let [count, bytes, batchedBytes, isInFile] = [0, 0, 0, false]
+  const endBatch = (): void => {
+    if (batch.length > 0) batches.push(batch.splice(0).join(','))
+    batchedBytes = bytes
+    if (isInFile) for (const line of batches.splice(0)) appendFileSync(resultPath, `${line}\n`)
+  }
+  const ended = (cutAt: Selected['cutAt']): Rows => {
+    endBatch()
+    return { columns, rowCount: count, cutAt, batches, ...(isInFile && { isInFile }) }
+  }
+  for await (const chunk of result) {
+    for (let index = 0; index < chunk.rowCount; index++, count++) {
+      if (count === limit) return ended('rows')
+      const row = JSON.stringify(chunk.getRowValues(index).map((value, column) => jsonValue(value, types[column]!)))
+      const rowBytes = Buffer.byteLength(row) + 1
+      bytes += rowBytes
+      if (bytes > resultBytesMax) {
+        if (!maySpill && count > 0) return ended('bytes')
+        if (rowBytes > resultBytesMax)
+          throw new SqlError('result', `${count === 0 ? 'the first' : 'a'} row has more than 16 MiB`, 'Select less, or parts of values.')
+        if (bytes > spillBytes) throw pastLimit('spill', 'has a larger result than', 'sql.spill.bytes.max', spillBytes)
+        isInFile = true
+      }
+      batch.push(row)
+      if (bytes - batchedBytes >= BATCH_BYTES) endBatch()
+    }
+  }
+  return ended(null)
+}
