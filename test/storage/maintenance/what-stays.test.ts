@@ -98,12 +98,12 @@ simulated(
     await send(scene, 0, 'old=1')
     await send(scene, 0, 'a=1', nowMs + 10 * minute)
     await send(scene, 0, 'a!')
-    await scene.env.clock.sleep(nowMs + 65 * minute - scene.env.clock.now())
+    await scene.env.clock.sleep(nowMs + 25 * minute - scene.env.clock.now())
     await trim(scene, 0, 3)
     assert.equal(await rowsAfter(scene, minute), 'a! a=1')
     assert.equal(await rowsAfter(scene, 5 * minute), '')
   },
-  { retention: { ms: -1, bytes: -1 }, tableRetentionMs: hour, options },
+  { retention: { ms: -1, bytes: -1 }, tableRetentionMs: 20 * minute, options },
 )
 
 simulated(
