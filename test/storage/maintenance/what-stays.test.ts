@@ -15,7 +15,6 @@ import type { Scene } from '../engine/split-scene.ts'
 import { engineOptions } from '../engine/support.ts'
 
 const minute = 60_000
-const hour = 60 * minute
 const parquet = new InlineParquet()
 const options = {
   cleanerBackoffMs: 10_000,
