@@ -27,8 +27,11 @@ import type { Plugin } from 'esbuild'
 const root = join(import.meta.dirname, '..', '..', '..')
 const bundles = join(root, 'node_modules', '.cache', 'bundles')
 
-/** Packages of many modules that each broker loads. Tests get their own copy of these. */
-const bundledPackages = /^(zod|prom-client|fastify|pino|@bufbuild\/protobuf)(\/|$)/
+/**
+ * Packages of many modules that each broker loads, and ES modules whose default export `require` would hide. Tests get their own copy of
+ * these.
+ */
+const bundledPackages = /^(zod|prom-client|fastify|pino|@bufbuild\/protobuf|string-width|cli-truncate)(\/|$)/
 /** Fastify loads these only for routes that have schemas, or to inject a request. */
 const unusedPackages = /^(@fastify\/(ajv-compiler|fast-json-stringify-compiler)|light-my-request)$/
 
