@@ -1,6 +1,7 @@
 /** Finds the life-cycle rules of a bucket that delete or archive objects which Bayou needs. */
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import type { BucketStore, LifeCycleAction } from '../../storage/objects/bucket/bucket-store.ts'
+import { isKey } from '../../storage/objects/keys.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectMeta, ObjectStore } from '../../storage/objects/object-store.ts'
 import { journalKey, laneStoreLabelKey, ownFolders } from '../../storage/paths.ts'
@@ -9,7 +10,7 @@ import type { Finding } from './finding.ts'
 
 export interface Expiry {
   readonly finding: Finding
-  /** No object is taken away before this time. Absent unless the finding is an error. */
+  /** No object is taken away before this time. Infinity while the rule reaches none; absent unless the finding is an error. */
   readonly fromMs?: number
 }
 
@@ -43,7 +44,9 @@ export async function checkExpiry(store: ObjectStore, nowMs: number): Promise<Ex
     const { rule, prefix, storageClass, when } = action
     const objects = `the objects under ${bucket.url}/${prefix}`
     const what = storageClass === undefined ? `deletes ${objects}` : `moves ${objects} to ${storageClass}`
-    const fromMs = 'atMs' in when ? when.atMs : (await writtenFromMs(store, prefix, oldest, nowMs)) + when.days * DAY_MS
+    let fromMs = Infinity
+    if (await reachesObjects(store, prefix))
+      fromMs = 'atMs' in when ? when.atMs : (await writtenFromMs(store, prefix, oldest, nowMs)) + when.days * DAY_MS
     expiries.push(expiry(`The lifecycle rule "${rule}" ${what} ${whenOf(action, oldest)}.`, fromMs))
   }
   return expiries
@@ -112,6 +115,12 @@ function ambiguousExpiry(rule: string, where: string): Finding {
 
 async function oldestObject(store: ObjectStore): Promise<ObjectMeta | null> {
   return (await store.head(journalKey(1))) ?? (await store.head(laneStoreLabelKey))
+}
+
+/** False for an empty part of a folder, such as the table of a deleted topic. A whole folder may get objects at any time. */
+async function reachesObjects(store: ObjectStore, prefix: string): Promise<boolean> {
+  if (lastingFolders.some(folder => folder.startsWith(prefix))) return true
+  return isKey(`${prefix}name`) && (await store.list(prefix, { limit: 1 })).length > 0
 }
 
 /** No object with the prefix was written before this time. Where they are too many, it is the time of the `oldest` one of the store. */
