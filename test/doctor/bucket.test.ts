@@ -62,15 +62,16 @@ test('without the permission to read rules, the header of an object names the ru
 })
 
 test('what Ceph announces for a version may be a rule for old versions', async t => {
-  for (const [isCeph, isVersioned, rule, severity] of [
-    [true, true, 'bayou-meta', 'info'],
-    [true, true, 'tidy', 'warning'],
-    [true, false, 'bayou-meta', 'error'],
-    [false, true, 'bayou-meta', 'error'],
+  for (const [isCeph, version, rule, severity] of [
+    [true, 'v', 'bayou-meta', 'info'],
+    [true, 'null', 'bayou-meta', 'info'],
+    [true, 'v', 'tidy', 'warning'],
+    [true, undefined, 'bayou-meta', 'error'],
+    [false, 'v', 'bayou-meta', 'error'],
   ] as const) {
     const { mock, found } = await open(t, { isCeph })
     const expiry = { 'x-amz-expiration': `expiry-date="Sun, 01 Feb 2026 00:00:00 GMT", rule-id="${rule}"` }
-    mock.ownHeaders = { ...mock.ownHeaders, ...expiry, ...(isVersioned && { 'x-amz-version-id': 'v' }) }
+    mock.ownHeaders = { ...mock.ownHeaders, ...expiry, ...(version && { 'x-amz-version-id': version }) }
     mock.rule = ({ query }) => (query.has('lifecycle') ? s3Error(403, 'AccessDenied') : undefined)
     assert.match(await found(), new RegExp(`^store.expiry ${severity}: [^\n]*"${rule}"[^\n]*$`))
   }

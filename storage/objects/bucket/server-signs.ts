@@ -107,7 +107,8 @@ export class ServerSigns {
     if (header === undefined && this.expiries.size === 0) return
     const folder = key.slice(0, key.indexOf('/') + 1)
     const atMs = Date.parse(/expiry-date="([^"]*)"/.exec(header ?? '')?.[1] ?? '')
-    const isAmbiguous = this.server === 'ceph' && versionIdOf(response) !== null
+    // For Ceph, the version `null` of a bucket with suspended versioning is a version too.
+    const isAmbiguous = this.server === 'ceph' && Boolean(response.header('x-amz-version-id'))
     if (!Number.isNaN(atMs)) this.expiries.set(folder, { key, atMs, isAmbiguous, rule: /rule-id="([^"]{0,255})/.exec(header!)?.[1] ?? '' })
     else if (this.expiries.get(folder)?.key === key) this.expiries.delete(folder)
   }
