@@ -342,7 +342,7 @@ export class SimBroker {
       const log = this.partition(topicId, partition)
       // As src/api/00-produce.ts does it.
       const { refusedBatches } = this.engine!
-      if (log?.refusal !== null) refusedBatches.refused(batch)
+      if (log?.refusal !== null || log.endCheck !== null) refusedBatches.refused(batch)
       if (log === null) return answer({ kind: 'failed', why: 'noTopic' })
       const outcome = log.append(batch, { origin: 'client', refusedBatches })
       if (outcome.kind === 'outOfOrderSequence') {

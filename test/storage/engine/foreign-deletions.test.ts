@@ -27,6 +27,8 @@ interface Case {
   /** [while a broker runs, while none runs]. */
   readonly deleted: readonly [Result, Result]
   readonly overwritten: readonly [Result, Result]
+  /** Overwriting makes the table unreadable, so the topic takes no records after a crash. */
+  readonly breaksTable?: true
 }
 
 const unreadable = /unavailable/
@@ -34,8 +36,14 @@ const cases: readonly Case[] = [
   { objects: 'new data files', keys: /topics\/.*parquet$/, deleted: [ALL, ALL], overwritten: [unreadable, unreadable] },
   { objects: 'a commit of a table', keys: /_delta_log\/0+2\.json$/, deleted: [ALL, ALL], overwritten: [unreadable, unreadable] },
   { objects: 'checkpoints of a table', keys: /checkpoint\.parquet$|_last_checkpoint$/, deleted: [ALL, ALL], overwritten: [ALL, ALL] },
-  { objects: 'the log of a table', keys: /_delta_log/, deleted: [ALL, ALL], overwritten: [unreadable, unreadable] },
-  { objects: 'the folder of a table', keys: /^topics\/orders\//, deleted: [ALL, ALL], overwritten: [unreadable, unreadable] },
+  { objects: 'the log of a table', keys: /_delta_log/, deleted: [ALL, ALL], overwritten: [unreadable, unreadable], breaksTable: true },
+  {
+    objects: 'the folder of a table',
+    keys: /^topics\/orders\//,
+    deleted: [ALL, ALL],
+    overwritten: [unreadable, unreadable],
+    breaksTable: true,
+  },
   { objects: 'checkpoints of the lane', keys: /^lanes.*checkpoints/, deleted: [ALL, ALL], overwritten: [ALL, ALL] },
   { objects: 'segments of the lane', keys: /^lanes\/\d+\/\d+\/\d+$/, deleted: [ALL, 'abcdefhi'], overwritten: [ALL, 'abcdefhi'] },
   {
@@ -48,20 +56,29 @@ const cases: readonly Case[] = [
   { objects: 'hints', keys: /^meta\/(snapshots|tables|state)/, deleted: [ALL, ALL], overwritten: [ALL, ALL] },
 ]
 
-for (const { objects, keys, ...results } of cases) {
+for (const { objects, keys, breaksTable = false, ...results } of cases) {
   for (const [damage, expected] of Object.entries(results)) {
     for (const [isDead, result] of [expected[0], expected[1]].entries()) {
       const name = `${objects}, ${damage} while ${isDead === 1 ? 'no' : 'a'} broker runs: ${result === ALL ? 'nothing is lost' : String(result)}`
       test(name, () => {
         const env = new SimEnv(1)
         const store = new MemoryStore({ clock: env.clock })
-        return env.run(damaged(env, store, keys, damage === 'deleted', isDead === 1, result))
+        const produced = breaksTable && damage === 'overwritten' && isDead === 1 ? 'notLeader' : 'durable'
+        return env.run(damaged(env, store, keys, damage === 'deleted', isDead === 1, produced, result))
       })
     }
   }
 }
 
-async function damaged(env: SimEnv, store: MemoryStore, keys: RegExp, isDeleted: boolean, isDead: boolean, result: Result): Promise<void> {
+async function damaged(
+  env: SimEnv,
+  store: MemoryStore,
+  keys: RegExp,
+  isDeleted: boolean,
+  isDead: boolean,
+  produced: string,
+  result: Result,
+): Promise<void> {
   let isKilled = false
   const gate = (): Promise<void> | void => (isKilled ? new Promise(() => undefined) : undefined)
   const first = await TestBroker.start(env, store, { ...settings, gate })
@@ -81,7 +98,7 @@ async function damaged(env: SimEnv, store: MemoryStore, keys: RegExp, isDeleted:
   const outcome = (async (): Promise<string> => {
     const producing = isDead ? await TestBroker.start(env, store, settings) : first
     for (const text of LATER) {
-      assert.equal(await producing.produce(topic, [text]), 'durable')
+      assert.equal(await producing.produce(topic, [text]), produced)
       await env.clock.sleep(1500)
     }
     isKilled = true

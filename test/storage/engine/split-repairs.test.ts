@@ -199,9 +199,13 @@ simulated('the table does not move away from a foreign one while another shard h
   await deleteAll(scene, deltaLogPrefix(LOCATION))
   await new DeltaTable(scene.store, scene.env, LOCATION, { checkpoints }).create({ topicId: 'AAAAAAAAAAAAAAAAAAAAAQ' }, 'theirs')
   await restart(scene, nodeId)
-  await scene.plain(0, 'b')
+  // After the crash, the shard waits for a table with which it can compare its logs.
+  assert.equal(await scene.leaderOf(0).produce(scene.topic, ['b']), 'notLeader')
   await scene.pass()
   assert.equal(scene.leaderOf(0).journal.state.topics.get(scene.topic)!.location, LOCATION)
+  await deleteAll(scene, deltaLogPrefix(LOCATION))
+  await scene.pass()
+  await scene.plain(0, 'b')
 })
 
 test('all shards follow the table to another folder if its own is occupied', () => {
