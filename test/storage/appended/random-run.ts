@@ -140,7 +140,7 @@ export class RandomRun {
     const [producerId, partition, committed] = [this.#ids++, env.below(this.#scene.partitions), !transactional || env.oneIn(2)]
     const id = `record ${producerId}`
     const log = this.#scene.log(partition)
-    append(log, batchOf([id], { producerId, producerEpoch: 0, baseSequence: 0, transactional }))
+    if (append(log, batchOf([id], { producerId, producerEpoch: 0, baseSequence: 0, transactional })).kind === 'notLeader') return
     if (transactional) this.#open.set(producerId, { partition, committed })
     for (const ids of committed ? [this.#written, this.#unacknowledged] : [this.#aborted]) ids.add(id)
     log.whenDurable(log.logEndOffset - 1, outcome => outcome === 'durable' && this.#unacknowledged.delete(id))
@@ -149,7 +149,7 @@ export class RandomRun {
   #endTransactions(): void {
     for (const [producerId, { partition, committed }] of this.#open) {
       const log = this.#scene.log(partition)
-      log.appendMarker({ producerId, producerEpoch: 0, coordinatorEpoch: 0, committed })
+      if (log.appendMarker({ producerId, producerEpoch: 0, coordinatorEpoch: 0, committed }).kind === 'notLeader') continue
       log.whenDurable(log.logEndOffset - 1, outcome => outcome === 'durable' && this.#open.delete(producerId))
     }
   }
