@@ -8,7 +8,7 @@ import type { TypedColumns } from '../typed-columns.ts'
 
 /** Returns the decoder of JSON values. `declared` is the Kafka Connect schema of the documents, if known. */
 export function valueDocuments(schema: ValueSchema, columns: TypedColumns, hints: readonly Hint[], declared?: object): Decoder {
-  const documents = new EnvelopeReader(schema, columns, { hints, takesStrays: true }, declared)
+  const documents = new EnvelopeReader(schema, columns, { hints, isAuto: true }, declared)
   return (bytes, start, body, end, row) => documents.read(bytes, start, body, end, row)
 }
 
@@ -18,11 +18,6 @@ export function keyDocuments(schema: ValueSchema, columns: TypedColumns, parentO
   return (bytes, _start, body, end, row) => {
     const parent = parentOf()
     if (parent === null) return null
-    return (documents ??= new EnvelopeReader(schema, columns, { hints: [], takesStrays: true, parent }, declared)).fill(
-      bytes,
-      body,
-      end,
-      row,
-    )
+    return (documents ??= new EnvelopeReader(schema, columns, { hints: [], isAuto: true, parent }, declared)).fill(bytes, body, end, row)
   }
 }

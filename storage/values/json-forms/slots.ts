@@ -39,8 +39,8 @@ export const onlyField = 'value'
 
 export interface SlotOptions {
   readonly hints: readonly Hint[]
-  /** Set for the format `auto`. Otherwise a stray gets no column, and no column of the table passes its name to another type. */
-  readonly takesStrays?: boolean
+  /** Set for the format `auto`. Otherwise a stray gets no column, and fewer values fit a column (`scalarReader`). */
+  readonly isAuto?: boolean
   /** The struct whose fields are those of the documents. Default: the row. */
   readonly parent?: FieldNode
   /** Set if the documents are the payloads of Kafka Connect envelopes: the type that the envelope's schema declares. */
@@ -70,17 +70,19 @@ export class Slots {
   readonly #schema: ValueSchema
   readonly #columns: TypedColumns
   readonly #hints: readonly Hint[]
+  readonly #isAuto: boolean
   /** The columns that already have a slot. Without this check, a field named like `at:nanos` could take another field's column. */
   readonly #taken = new Set<FieldNode>()
   readonly #scan = newScan()
   #bytes: Buffer = Buffer.alloc(0)
   #hasGrown = false
 
-  constructor(schema: ValueSchema, columns: TypedColumns, { hints, takesStrays = false, parent = schema.root, payload }: SlotOptions) {
+  constructor(schema: ValueSchema, columns: TypedColumns, { hints, isAuto = false, parent = schema.root, payload }: SlotOptions) {
     this.#schema = schema
     this.#columns = columns
     this.#hints = hints
-    this.takesStrays = takesStrays && schema.widens
+    this.#isAuto = isAuto
+    this.takesStrays = isAuto && schema.widens
     this.root = new Slot(parent, parent.name, undefined)
     this.documents = payload === undefined ? 'object' : 'fields' in payload ? 'nullable' : 'bare'
     if (payload === undefined) return
@@ -315,7 +317,7 @@ export class Slots {
   #scalarSlot(node: FieldNode, name: string, hint: Hint | undefined): Slot {
     const slot = new Slot(node, name, hint)
     slot.column = this.#leafOf(node)
-    slot.read = scalarReader(slot.column.type, hint)
+    slot.read = scalarReader(slot.column.type, hint, this.#isAuto)
     return slot
   }
 

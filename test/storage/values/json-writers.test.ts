@@ -8,7 +8,7 @@ import { foundNumber } from '../../../storage/values/json/json-numbers.ts'
 import { LeafColumn } from '../../../storage/values/leaf-column.ts'
 import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
 import { writtenBy, writtenText } from '../../support/json-writers.ts'
-import { JsonTable } from './support.ts'
+import { JsonTable, column } from './support.ts'
 import { fc } from '../../support/fast-check.ts'
 
 const columnsOf = async (documents: readonly string[]) => {
@@ -33,6 +33,14 @@ test('NaN and the infinities are doubles, and other words are not', async () => 
     id,
     x.map(value => (value === null ? null : 7n)),
   )
+})
+
+test('with the format json, a DOUBLE takes no NaN in quotes, and a TIMESTAMP no date', async () => {
+  const table = new JsonTable(200, [column('x', 'double'), column('at', 'timestamp')])
+  const documents = ['{"x":0.5,"at":"1970-01-01T00:00:01Z"}', '{"x":"NaN","at":"1970-01-02"}', '{"x":"-Infinity"}']
+  await table.flush(documents)
+  assert.deepEqual(table.columns(), { x: [0.5, null, null], at: [1_000_000n, null, null] })
+  assert.deepEqual((await table.consumed()).map(String), documents)
 })
 
 test('a stored string that reads NaN keeps its quotes in a column of strings and other JSON', () => {

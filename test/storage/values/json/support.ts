@@ -21,7 +21,7 @@ export class Rows {
   readonly schema = new ValueSchema([], [], { columnsMax: 2000, widens: true })
   readonly columns = new TypedColumns()
   count = 0
-  readonly #reader = new FormReader(this.schema, this.columns, { hints, takesStrays: true })
+  readonly #reader = new FormReader(this.schema, this.columns, { hints, isAuto: true })
   readonly #writer = new ValueWriter(0)
 
   /** Adds a document, which must come back if it gets a template. Returns null, or why it has none. */
