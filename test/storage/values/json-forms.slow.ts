@@ -194,7 +194,7 @@ test('columns of a table keep their types, and a later hint adds a column', asyn
   await table.flush([document])
   const { types, asBytes } = await tableOf('ts:epoch-millis', [[document]], table)
   assert.equal(types, '{price:decimal(10,2),l:string,at:string,ts:long,ts_timestamp:timestamp}')
-  assert.equal(asBytes, 1)
+  assert.equal(asBytes, 0)
 })
 
 test('depth, entries and columns are limited', async () => {
