@@ -22,6 +22,8 @@ import type { Operation } from '../security/acls.ts'
 import type { AuditLog } from '../security/audit-log.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import { specOf } from './declared-names.ts'
+import type { Origins } from './describe-configs.ts'
+import { inheritedHere } from './inherited-configs.ts'
 import { isEmpty, leftPolicy, lossOf, withLongerLife } from './loss-guard.ts'
 import type { EmptyBounds } from './loss-guard.ts'
 import type { TopicDeclaration } from './topic-declarations.ts'
@@ -29,6 +31,7 @@ import type { Topics } from './topics.ts'
 
 interface Services {
   readonly config: Config
+  readonly configOrigins: Origins
   readonly env: Env
   readonly log: Logger
   readonly engine: Pick<StorageEngine, 'duties'>
@@ -154,22 +157,23 @@ async function setConfigs(
   broker: Services,
   options: ApplyOptions,
 ): Promise<string | null> {
-  const { topics, config } = broker
+  const { topics, config, configOrigins } = broker
   const { name, allowsDataLoss } = declaration
   const wantedFrom = (current: Configs): Configs => ({ ...current, ...Object.fromEntries(changedConfigs(declaration, current)) })
   const isUnguarded = allowsDataLoss || isAttached(topic)
   // A record that arrives after this look is treated as if the declaration had come first.
   const wasEmpty =
     !isUnguarded &&
-    lossOf(topic.configs, wantedFrom(topic.configs), config, topic.inherited) !== null &&
+    lossOf(topic.configs, wantedFrom(topic.configs), config, inheritedHere(topic, config, configOrigins)) !== null &&
     isEmpty(topic, await broker.proveEmpty(topic), config)
   let refusal: string | null = null
   const outcome = await topics.alterConfigs(
     name,
     current => {
       const wanted = wantedFrom(current)
-      const { id, inherited } = topics.byName(name) ?? {}
-      const loss = isUnguarded || (wasEmpty && id === topic.id) ? null : lossOf(current, wanted, config, inherited)
+      const latest = topics.byName(name)
+      const inherited = inheritedHere(latest ?? topic, config, configOrigins)
+      const loss = isUnguarded || (wasEmpty && latest?.id === topic.id) ? null : lossOf(current, wanted, config, inherited)
       const next = loss === null ? wanted : withLongerLife(current, wanted, config, inherited)
       refusal = loss === null ? null : refusalOf(name, loss, next, options)
       return isDeepStrictEqual(next, current) ? { code: KafkaError.NONE, message: '' } : next

@@ -112,6 +112,11 @@ export function inheritedAfter(topic: TopicRecord, own: Configs, config: Config)
   return { inherited: { ...ofBroker, ...Object.fromEntries(kept) } }
 }
 
+/** What a topic would inherit if this broker led it. Its record lacks that for as long as a broker of 0.10.0 leads it. */
+export function inheritedHere({ inherited }: TopicRecord, config: Config, origins: Origins): Configs {
+  return { ...firstDefaults, ...inherited, ...givenConfigs(config, origins) }
+}
+
 /** The settings that a broker was given, by the names of their configs. */
 export function givenConfigs(config: Config, origins: Origins): Configs {
   const given = remembered.flatMap(({ name, definition, byDefault }) => {

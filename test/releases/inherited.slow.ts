@@ -48,3 +48,26 @@ test(`a table that ${lastRelease.name} has typed keeps its columns without the s
 
   assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
 })
+
+test(`a declaration knows the seven days of a topic that ${lastRelease.name} leads`, async t => {
+  const store = await freshStore()
+  const brokers: TestBroker[] = []
+  t.after(async () => {
+    await Promise.all(brokers.map(broker => broker.kill()))
+    await removeStore(store)
+  })
+  const start = async (nodeId: number, options: { readonly program?: string } = {}) => {
+    brokers.push(await startTestBroker({ store, args: [`--node-id=${nodeId}`, '--auto-leader-rebalance-enable=false'], ...options }))
+    return httpClient({ url: brokers.at(-1)!.http })
+  }
+  const old = await start(0, { program: programOf(lastRelease) })
+  for (const [topic, configs] of Object.entries({ accounts: { 'cleanup.policy': 'compact' }, events: {} })) {
+    await old.call('POST /topics', { name: topic, partitions: 1, configs })
+    await old.call('POST /topics/:topic/records', { topic, records: [{ key: 'k', value: 'v' }] })
+  }
+  const fresh = await start(1)
+  const apply = async (name: string, configs: object): Promise<string> =>
+    JSON.stringify(await fresh.call('POST /declarations', { text: JSON.stringify({ topics: [{ name, configs }] }), dryRun: true }))
+  assert.match(await apply('accounts', { 'cleanup.policy': 'compact,delete' }), /retention\.ms would delete records/)
+  assert.doesNotMatch(await apply('events', { 'retention.ms': String(30 * 86_400_000) }), /would delete records/)
+})
