@@ -23,8 +23,7 @@ const probe: Rule = { admits: 'probes', exposes: 'nothing', acl: 'none' }
 /** The rule of the monitoring routes. The setting `http.api` does not turn them off, because they existed before it. */
 const monitoring: Rule = { admits: 'users', exposes: 'nothing', acl: 'each' }
 
-/** A line of Prometheus text with a label whose value a user has chosen. */
-const namedSeries = /^\w+\{(?:.*,)?(?:topic|group|client|link|target)=".*\n/gm
+const namingLabel = /^\w+\{(?:.*,)?(?:topic|group|client)="/s
 
 export function plainService(all: readonly Route[]): Service {
   const hint = 'The console is at /, and /api/v1/openapi.json has the paths of the API.'
@@ -84,9 +83,15 @@ function metricsRoute(registry: Registry, config: Config): Route {
     async answer({ caller }) {
       const text = await registry.metrics()
       const showsNames = isPublic || !isAuto || (!isClosed && mayDescribe(caller))
-      return { ...ok(showsNames ? text : text.replaceAll(namedSeries, '')), headers: { 'content-type': registry.contentType } }
+      return { ...ok(showsNames ? text : withoutNames(text)), headers: { 'content-type': registry.contentType } }
     },
   }
+}
+
+/** Leaves out the series of topics, groups and clients, and the address of the backups. Only a line feed ends a line of Prometheus text. */
+function withoutNames(text: string): string {
+  const lines = text.split('\n').filter(line => !namingLabel.test(line))
+  return lines.map(line => line.replace(/\{target=".*"\}/s, '{target=""}')).join('\n')
 }
 
 function ok(body: object | string): Reply {

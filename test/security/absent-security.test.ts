@@ -4,9 +4,11 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
+import { Gauge, Registry } from 'prom-client'
 import { runCli } from '../../src/cli/program.ts'
 import { isHttpClosed } from '../../src/config/http-access.ts'
 import { loadConfig } from '../../src/config/load.ts'
+import { statusRoutes } from '../../src/http/plain-routes.ts'
 import { absentSecurity, securityMark } from '../../src/metadata/absent-security.ts'
 import { batchOf, createTopic, produceOk } from '../api/support.ts'
 import { newFolder } from '../declarations/support.ts'
@@ -117,4 +119,17 @@ test('without http.auth, the port shows names only to clients that could learn t
   assert.deepEqual(await pathsWithNames(t, beside), [])
   for (const args of [[], [...sasl, '--http-auth=none'], [authorizer, '--super-users=User:ANONYMOUS']])
     assert.deepEqual((await pathsWithNames(t, args)).slice(0, 3), ['/metrics', '/v1/topics', '/api/v1/topics'], args.join())
+})
+
+test('metrics without names hide every group, and keep the series on which the alerts of backups and links rely', async () => {
+  const registry = new Registry()
+  const gauge = (name: string, labels: Record<string, string>): void =>
+    new Gauge({ name, help: 'help', labelNames: Object.keys(labels), registers: [registry] }).set(labels, 1)
+  for (const [at, group] of ['hr', 'hr\r', 'h\u2028r', 'h\nr"'].entries()) gauge(`bayou_lag_${at}`, { group, topic: 'layoffs' })
+  gauge('bayou_backup_age_seconds', { target: 's3://backups/hr' })
+  gauge('bayou_link_problems', { link: 'old' })
+  const { config } = load({ '--listeners': 'SASL_PLAINTEXT://127.0.0.1:1' })
+  const route = statusRoutes({} as never, registry, config).find(({ key }) => key === 'GET /metrics')!
+  const { body } = (await route.answer({} as never, undefined)) as { body: string }
+  assert.deepEqual(body.match(/^bayou_[^\n]*/gm), ['bayou_backup_age_seconds{target=""} 1', 'bayou_link_problems{link="old"} 1'])
 })
