@@ -308,6 +308,10 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     await render(null, external, map('PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT'))
     const openOutside = ['listeners.kafka.protocol=SASL_PLAINTEXT', map('SASL_PLAINTEXT:SASL_PLAINTEXT,EXTERNAL:PLAINTEXT')]
     await assert.rejects(render(null, external, ...openOutside), /loadBalancerSourceRanges/)
+    const clientAuth = (value: string): string =>
+      `--set-json=config=${JSON.stringify({ 'listener.name': { 'external.ssl.client.auth': value } })}`
+    await assert.rejects(render(null, external, mutual, clientAuth('none')), /loadBalancerSourceRanges/)
+    await render(null, external, 'listeners.kafka.protocol=SSL,tls.existingSecret=certificate', clientAuth('required'))
     for (const secured of [mutual, 'authorization.enabled=true', map('PLAINTEXT:SASL_PLAINTEXT')]) {
       await assert.rejects(render(null, 'minio.enabled=true', secured), /store\.credentials/)
       const { manifests } = await render(null, 'minio.enabled=true,store.credentials.existingSecret=keys', secured)
