@@ -167,7 +167,7 @@ async function use(broker: ClusterBroker, name: string): Promise<number> {
 }
 
 test('a topic that a client has created first gets its configs, or at least keeps what they would keep', async t => {
-  const { cluster, write, start } = await podsOf(t, open)
+  const { cluster, write, start } = await podsOf(t, { ...open, '--log-retention-ms': '604800000' })
   const [first, other] = [await start(0, {}), await start(1, {})]
   const { topics } = first.services
   const names = ['empty', 'used', 'trimmed']
