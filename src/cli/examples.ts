@@ -9,7 +9,10 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'topics delete': ['bayou topics delete orders'],
   'topics undelete': ['bayou topics undelete orders --as orders-restored'],
   'topics purge': ['bayou topics purge orders'],
-  produce: [`echo '{"id": 1, "total": 9.5}' | bayou produce orders --key 1`, 'bayou produce orders --csv --key-column id < orders.csv'],
+  produce: [
+    `echo '{"id": 1, "total": 9.5}' | bayou produce orders --key 1`,
+    'bayou produce flights flights.csv --timestamp-column time_hour',
+  ],
   consume: ['bayou consume orders --from earliest --count 10', 'bayou consume orders --from 15m --until-end --json'],
   copy: ['bayou copy orders retries --from 2h --until 1h', 'bayou copy orders-dead orders --group drain --set-header replay=1'],
   'groups list': ['bayou groups list --topic orders'],

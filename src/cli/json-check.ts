@@ -56,7 +56,7 @@ function faultOf(value: Buffer): string | null {
   if (value.length === 0) return null
   try {
     const isArray = Array.isArray(parseMessage(value.toString()))
-    return isArray ? "a JSON array, which becomes a single record (use jq -c '.[]' to put each element on its own line)" : null
+    return isArray ? 'a JSON array, which becomes a single record (use --format json to send each element as a record)' : null
   } catch {
     return 'not JSON (each record must be on one line; for CSV use --csv)'
   }

@@ -11,7 +11,7 @@ export const LINE_BYTES_MAX = 64 * 1024 * 1024
 const [LF, CR] = [0x0a, 0x0d]
 
 /** Yields the lines that each chunk completes. Throws ApiError at a line above `bytesMax`, after it has yielded those before. */
-export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BYTES_MAX): AsyncGenerator<Buffer[]> {
+export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BYTES_MAX, encoding?: string): AsyncGenerator<Buffer[]> {
   let begun: Buffer[] = []
   let begunBytes = 0
   let count = 0
@@ -22,7 +22,7 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BY
     count++
     return line
   }
-  for await (const chunk of withoutMark(chunks)) {
+  for await (const chunk of asUtf8(chunks, encoding)) {
     const lines: Buffer[] = []
     let start = 0
     for (let end = chunk.indexOf(LF); end !== -1 && begunBytes + end - start <= bytesMax; end = chunk.indexOf(LF, start)) {
@@ -45,34 +45,23 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BY
   if (last.length > 0) yield [last]
 }
 
-/** The whole input, decoded as `linesOf` does it. Throws ApiError if it has more than `bytesMax`. */
-export async function wholeOf(chunks: AsyncIterable<Buffer>, bytesMax: number): Promise<Buffer> {
-  const all: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of withoutMark(chunks)) {
-    if ((bytes += chunk.length) > bytesMax)
-      throw new ApiError(413, 'MESSAGE_TOO_LARGE', `the input exceeds the maximum of ${bytesMax} bytes`, 'Split it into smaller files.')
-    all.push(chunk)
-  }
-  return Buffer.concat(all)
-}
-
-async function* withoutMark(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+/** Drops a byte-order mark. Converts the text to UTF-8 if the mark or else `encoding` names another encoding. Throws ApiError. */
+export async function* asUtf8(chunks: AsyncIterable<Buffer>, encoding?: string): AsyncGenerator<Buffer> {
   let head: Buffer | null = Buffer.alloc(0)
-  let decoder: TextDecoder | null = null
+  let decoder = encoding === undefined ? null : new TextDecoder(encoding, { fatal: true })
   for await (let chunk of chunks) {
     if (head !== null) {
       chunk = head = Buffer.concat([head, chunk])
       // Wait for more bytes only if the first may begin a mark. A lone line end is a record and must not be delayed.
       if (head.length < 3 && (head[0] ?? 0xff) >= 0xef) continue
-      const encoding = getBOMEncoding(head)
-      if (encoding === 'utf-8') chunk = head.subarray(3)
-      else if (encoding !== null) decoder = new TextDecoder(encoding, { fatal: true })
+      const marked = getBOMEncoding(head)
+      if (marked === 'utf-8') chunk = head.subarray(3)
+      if (marked !== null) decoder = marked === 'utf-8' ? null : new TextDecoder(marked, { fatal: true })
       head = null
     }
     yield decoder === null ? chunk : decoded(decoder, chunk)
   }
-  if (head !== null && getBOMEncoding(head) === null) yield head
+  if (head !== null && getBOMEncoding(head) === null) yield decoder === null ? head : decoded(decoder, head)
   if (decoder !== null) yield decoded(decoder)
 }
 
@@ -81,11 +70,7 @@ function decoded(decoder: TextDecoder, chunk?: Buffer): Buffer {
   try {
     return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }))
   } catch {
-    throw new ApiError(
-      400,
-      'INVALID_RECORD',
-      'the input starts with a UTF-16 byte order mark, but is not valid UTF-16',
-      'Save it as UTF-8.',
-    )
+    const hint = 'Save it as UTF-8, or check --encoding.'
+    throw new ApiError(400, 'INVALID_RECORD', `the input is not valid ${decoder.encoding.toUpperCase()}`, hint)
   }
 }

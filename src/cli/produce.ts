@@ -1,21 +1,22 @@
-/** `bayou produce`: sends the lines of the standard input as they come, or its rows of CSV. One request is in flight; lines that arrive meanwhile form the next. */
+/** `bayou produce`: sends the records of files, or of the standard input as they come. One request is in flight; what arrives meanwhile forms the next. */
 import { isUtf8 } from 'node:buffer'
-import { Option } from 'commander'
+import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Bytes, NewRecord } from '../http/api/contract/records.ts'
 import { topicSchemasOf } from '../http/api/contract/topic-schemas.ts'
-import { pairs, wholeNumber } from './arguments.ts'
+import { pairs, repeated, wholeNumber, withChoices } from './arguments.ts'
 import type { Pair } from './arguments.ts'
-import { BlankLines } from './blank-lines.ts'
 import type { Client } from './client/client.ts'
-import { csvRecords } from './csv-records.ts'
-import type { CsvOptions } from './csv-records.ts'
 import { usageError } from './failure.ts'
+import { dateOrders } from './files/csv-readings.ts'
+import { formats } from './files/formats.ts'
+import { checkedInputs, progressOf } from './files/inputs.ts'
+import type { Input, InputOptions } from './files/inputs.ts'
+import { inFile } from './files/refusal.ts'
+import { Source } from './files/source.ts'
 import type { Cli } from './host.ts'
 import { JsonCheck } from './json-check.ts'
-import { linesOf, wholeOf } from './lines.ts'
-import { looksLikeRecord, recordsOf } from './record-lines.ts'
 import type { Entry } from './record-lines.ts'
 import { SchemaCheck, encoded, requiredSchemas } from './schema-input.ts'
 import type { Entries } from './schema-input.ts'
@@ -23,20 +24,14 @@ import { onBroker } from './session.ts'
 import type { Session } from './session.ts'
 import { bytesText, counted } from './terminal/units.ts'
 
-interface Options extends CsvOptions {
-  readonly csv?: boolean
+interface Options extends InputOptions {
   readonly key?: string
-  readonly keySeparator?: string
   readonly header?: readonly Pair[]
   readonly partition?: number
-  readonly records?: boolean
-  readonly keepPartitions?: boolean
   readonly encode?: boolean
   readonly message?: string
 }
 
-/** CSV is read whole before the first row is sent. */
-const CSV_BYTES_MAX = 1024 ** 3
 /** A request stays within the limits of the HTTP API even if JSON escapes every byte. */
 const REQUEST_BYTES = 1_000_000
 const RECORD_OVERHEAD = 100
@@ -45,6 +40,7 @@ const HEADER_OVERHEAD = 20
 export function produce(command: Command, cli: Cli): void {
   command
     .argument('<topic>', 'topic to write to')
+    .argument('[files...]', 'CSV, TSV, JSON Lines, JSON or Parquet files, also gzipped (default: standard input)')
     .option('-k, --key <key>', 'key for every record that has no key of its own')
     .option('-K, --key-separator <string>', String.raw`split each line into a key and a value at this separator; use \t for a tab`)
     .option('-H, --header <name=value>', 'header to add to every record (repeatable)', pairs)
@@ -63,6 +59,7 @@ export function produce(command: Command, cli: Cli): void {
     .addOption(
       new Option('--records', 'read each line as a complete record, in the format of bayou consume --json').conflicts([
         'csv',
+        'format',
         'keySeparator',
       ]),
     )
@@ -71,104 +68,83 @@ export function produce(command: Command, cli: Cli): void {
         .implies({ records: true })
         .conflicts('partition'),
     )
-    .addOption(new Option('--csv', 'read CSV with a header row, and send each row as a JSON object').conflicts('keySeparator'))
+    .addOption(withChoices(new Option('--format <name>', 'format of the input (default: by the file name and the first bytes)'), formats))
+    .option('--encoding <name>', 'code page of text that is not UTF-8, such as windows-1252', encodingName)
+    .addOption(ofColumns('--key-column <column>', 'also use this column as the record key'))
+    .addOption(ofColumns('--timestamp-column <column>', 'also use this column as the record timestamp'))
+    .addOption(new Option('--csv', 'same as --format csv').conflicts('keySeparator'))
     .addOption(ofCsv('--delimiter <string>', 'field delimiter (default: detect comma, semicolon, tab or pipe)'))
     .addOption(
       ofCsv('--columns <names>', 'comma-separated column names, for input without a header row').argParser(text =>
         text.split(',').map(name => name.trim()),
       ),
     )
+    .addOption(ofCsv('--header-line <number>', 'line of the header row; the lines above it are skipped').argParser(wholeNumber))
     .addOption(ofCsv('--decimal <char>', 'decimal separator ("." or ","), for ambiguous numbers').choices(['.', ',']))
-    .addOption(ofCsv('--text <column>', 'send this column as text even if it looks numeric (repeatable)').argParser(collected))
-    .addOption(ofCsv('--key-column <column>', 'also use this column as the record key'))
-  onBroker(command, cli, run)
+    .addOption(withChoices(ofCsv('--date-order <order>', 'order of day, month and year, for ambiguous dates'), dateOrders))
+    .addOption(ofCsv('--null <text>', 'cell that stands for a missing value in any column (repeatable)').argParser(repeated))
+    .addOption(ofCsv('--text <column>', 'send this column as text even if it has numbers or dates (repeatable)').argParser(repeated))
+  onBroker(command, cli, (session, options: Options, topic: string) => run(session, options, topic, command.args.slice(1)))
 }
 
 function ofCsv(flags: string, description: string): Option {
   return new Option(flags, `CSV: ${description}`).implies({ csv: true }).conflicts('keySeparator')
 }
 
-function collected(value: string, before: readonly string[] | undefined): string[] {
-  return [...(before ?? []), value]
+function ofColumns(flags: string, description: string): Option {
+  return new Option(flags, description).conflicts(['keySeparator', 'records'])
 }
 
-async function run({ api, terminal, show }: Session, options: Options, topic: string): Promise<void> {
-  const { stdin } = terminal.streams
-  if (options.keySeparator === '') throw usageError('--key-separator must not be empty')
-  if (options.delimiter === '') throw usageError('--delimiter must not be empty')
+function encodingName(text: string): string {
+  try {
+    return new TextDecoder(text).encoding
+  } catch {
+    throw new InvalidArgumentError('Expected a name from the WHATWG Encoding standard, such as windows-1252, shift_jis or utf-16le.')
+  }
+}
+
+async function run({ api, terminal, show }: Session, options: Options, topic: string, paths: readonly string[]): Promise<void> {
+  const { keySeparator, delimiter, format = 'lines' } = options
+  if (keySeparator === '') throw usageError('--key-separator must not be empty')
+  if (keySeparator !== undefined && format !== 'lines') throw usageError(`--key-separator cannot be used with --format ${format}`)
+  if (delimiter !== undefined && !/^[^"\r\n]+$/.test(delimiter)) throw usageError('--delimiter must not be empty, a quote or a line end')
+  if (paths.indexOf('-') !== paths.lastIndexOf('-')) throw usageError('the standard input can be read only once')
   // Finds a wrong address before the first line comes. The broker may create the topic with that line.
   const detail = await api.call('GET /topics/:topic', { topic }).catch((error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
     return null
   })
-  const warn = (text: string): void => terminal.warn(text)
-  const blanks = new BlankLines(warn)
   const schemas = options.encode === false ? null : await topicSchemasOf(api, topic, detail)
-  let input = inputOf(stdin, options, blanks, terminal)
-  if (options.encode === true) input = encoded(input, api, requiredSchemas(topic, schemas!, options.message), unitOf(options))
-  const schemaCheck = options.encode === undefined ? new SchemaCheck(topic, schemas!, warn) : null
-  const sender = new Sender(api, topic, options, () => stdin.destroy())
+  const encoding = options.encode === true ? requiredSchemas(topic, schemas!, options.message) : null
+  const schemaCheck = options.encode === undefined ? new SchemaCheck(topic, schemas!, text => terminal.warn(text)) : null
+  await using cleanup = new AsyncDisposableStack()
+  const sources = (paths.length > 0 ? paths : ['-']).map(path => cleanup.use(new Source(path === '-' ? null : path)))
+  const sender = new Sender(api, topic, options)
   const sent = (): string => `${counted(sender.records, 'record')} (${bytesText(sender.bytes)})`
-  terminal.progress(stdin.isTTY === true ? null : () => `Sent ${sent()}`)
-  if (stdin.isTTY === true) {
+  const isTyped = terminal.streams.stdin.isTTY === true && sources.some(({ path }) => path === null)
+  if (isTyped) {
     // Someone who types is warned before the first line.
     if (options.records !== true) schemaCheck?.add([{ key: options.key ?? null, value: Buffer.from('{}') }], sender.headers)
     terminal.note('Type one record per line. Press Ctrl-D to finish.')
   }
-  const check = new JsonCheck(api, topic, warn)
-  const sendsLines = ![options.csv, options.records, options.encode].includes(true)
-  try {
-    for await (const entries of input) {
+  for (const input of await checkedInputs(sources, options, { api, terminal, detail })) {
+    const { source, unit, warn } = input
+    terminal.progress(isTyped ? null : () => `Sent ${sent()}${source.isRepeatable ? ` of ${progressOf(source)}` : ''}`)
+    const keyed = withKey(input.entries(), options.key)
+    const check = input.format === 'lines' && options.records !== true && encoding === null ? new JsonCheck(api, topic, warn) : null
+    await sender.send(input, encoding === null ? keyed : encoded(keyed, api, encoding, unit), async entries => {
       schemaCheck?.add(entries, sender.headers)
       await sender.add(entries)
-      if (sendsLines) await check.add(entries, () => sender.drained())
-    }
-  } catch (error) {
-    throw error instanceof ApiError ? error : new ApiError(500, 'INPUT_FAILED', `cannot read the input: ${(error as Error).message}`)
-  } finally {
-    // If the sender has failed, its error replaces the one above, because that failure is what closed the input.
-    await sender.finish()
+      await check?.add(entries, () => sender.drained())
+    })
+    check?.finish()
   }
-  check.finish()
-  blanks.finish()
   show({ topic, records: sender.records, bytes: sender.bytes }, () => terminal.note(`Sent ${sent()} to ${topic}.`))
 }
 
-function unitOf({ csv }: Options): string {
-  return csv === true ? 'row' : 'line'
-}
-
-/** Reads the input in the format that the options name, and applies `--key`. */
-async function* inputOf(input: AsyncIterable<Buffer>, options: Options, blanks: BlankLines, terminal: Session['terminal']): Entries {
-  const warn = (text: string): void => terminal.warn(text)
-  const { key, csv = false, records = false, keepPartitions = false } = options
-  const all = records ? recordsOf(input, keepPartitions) : csv ? rowsOf(input, options, terminal) : entriesOf(input, options, blanks, warn)
-  for await (const entries of all) yield key === undefined ? entries : entries.map(entry => ({ ...entry, key: entry.key ?? key }))
-}
-
-async function* entriesOf(
-  input: AsyncIterable<Buffer>,
-  { keySeparator }: Options,
-  blanks: BlankLines,
-  warn: (text: string) => void,
-): Entries {
-  const separator = keySeparator === undefined ? null : Buffer.from(keySeparator.replaceAll(String.raw`\t`, '\t'))
-  let line = 0
-  const entryOf = (text: Buffer): Entry & { value: Buffer } => {
-    if (line === 0 && looksLikeRecord(text))
-      warn('line 1 looks like bayou consume --json output, but is sent as a value; use --records to send such lines as complete records')
-    const at = separator === null ? -1 : text.indexOf(separator)
-    const [key, value] = at === -1 ? [null, text] : [text.subarray(0, at), text.subarray(at + separator!.length)]
-    return { key, value, bytes: text.length, line: ++line }
-  }
-  for await (const lines of linesOf(input)) yield blanks.filter(lines.map(entryOf))
-}
-
-async function* rowsOf(input: AsyncIterable<Buffer>, options: Options, terminal: Session['terminal']): AsyncGenerator<Entry[]> {
-  const whole = await wholeOf(input, CSV_BYTES_MAX)
-  let line = 0
-  for await (const records of csvRecords(whole, options, terminal.warn.bind(terminal), terminal.inform.bind(terminal)))
-    yield records.map(({ key, value }) => ({ key, value, bytes: value.length + Buffer.byteLength(key ?? ''), line: ++line }))
+/** Applies `--key`. */
+async function* withKey(input: Entries, key: string | undefined): Entries {
+  for await (const entries of input) yield key === undefined ? entries : entries.map(entry => ({ ...entry, key: entry.key ?? key }))
 }
 
 class Sender {
@@ -180,26 +156,48 @@ class Sender {
   readonly #api: Client
   readonly #topic: string
   readonly #options: Options
-  readonly #onFailure: () => void
   readonly #overhead: number
   /** Requests that wait; only the last one can grow. */
   readonly #queue: { readonly lines: Entry[]; weight: number }[] = []
+  #source: Source | undefined
   #lastLine = 0
   #inFlight: Promise<void> | null = null
   #failure: Error | null = null
   #keylessPartition: number | undefined
 
-  constructor(api: Client, topic: string, options: Options, onFailure: () => void) {
+  constructor(api: Client, topic: string, options: Options) {
     const { key = '', header = [] } = options
     this.#api = api
     this.#topic = topic
     this.#options = options
-    this.#onFailure = onFailure
     this.headers = header.map(([name, value]) => ({ key: name, value }))
     this.#overhead = header.reduce(
       (sum, pair) => sum + HEADER_OVERHEAD + Buffer.byteLength(pair.join('')),
       RECORD_OVERHEAD + Buffer.byteLength(key),
     )
+  }
+
+  /** Resolves when all records of an input are acknowledged. `take` must call `add`. An error says how far the input has come. */
+  async send({ source, unit }: Input, input: Entries, take: (entries: readonly Entry[]) => Promise<void>): Promise<void> {
+    const isFirst = this.#source === undefined
+    ;[this.#source, this.#lastLine] = [source, 0]
+    let fault: ApiError | null = null
+    try {
+      for await (const entries of input) {
+        await take(entries)
+        if (this.#failure !== null) break
+      }
+    } catch (error) {
+      fault = inFile(source.path, error)
+    }
+    await this.drained()
+    // A failure of a request is the cause, because it has closed the input.
+    const failure = this.#failure ?? fault
+    if (failure === null) return
+    if (!(failure instanceof ApiError)) throw failure
+    const earlier = isFirst ? '' : ', and all earlier files'
+    const state = `; the first ${counted(this.#lastLine, unit)} of ${source.path ?? 'the input'} were acknowledged${earlier}`
+    throw new ApiError(failure.status, failure.code, failure.message + (this.records === 0 ? '' : state), failure.hint)
   }
 
   /** Queues the lines. Resolves when the queue has space for more. */
@@ -220,15 +218,6 @@ class Sender {
     while (this.#inFlight !== null) await this.#inFlight
   }
 
-  /** Resolves when all lines are acknowledged. */
-  async finish(): Promise<void> {
-    await this.drained()
-    if (!(this.#failure instanceof ApiError)) return this.#failure === null ? undefined : Promise.reject(this.#failure)
-    const { status, code, message, hint } = this.#failure
-    const state = this.records === 0 ? '' : `; the first ${counted(this.#lastLine, unitOf(this.#options))} of the input were acknowledged`
-    throw new ApiError(status, code, message + state, hint)
-  }
-
   /** A request that fails is not repeated, because it may have been written. */
   #sendNext(): void {
     const request = this.#failure === null ? this.#queue.shift() : undefined
@@ -238,7 +227,7 @@ class Sender {
         : this.#send(request.lines)
             .catch((error: unknown) => {
               this.#failure = error as Error
-              this.#onFailure()
+              this.#source?.stop()
             })
             .then(() => this.#sendNext())
   }

@@ -24,7 +24,7 @@ const commands: Readonly<Record<string, Entry>> = {
     implied: 'list',
     load: async () => (await import('./topics.ts')).topics,
   },
-  produce: { summary: 'send each line of standard input to a topic as a record', load: async () => (await import('./produce.ts')).produce },
+  produce: { summary: 'send files or lines of standard input to a topic', load: async () => (await import('./produce.ts')).produce },
   consume: { summary: "print a topic's records, one per line", load: async () => (await import('./consume.ts')).consume },
   copy: { summary: 'copy records to another topic, with their keys and headers', load: async () => (await import('./copy.ts')).copy },
   groups: {

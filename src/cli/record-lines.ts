@@ -6,7 +6,6 @@ import { ApiError } from '../http/api/contract/api-error.ts'
 import { newRecord } from '../http/api/contract/records.ts'
 import type { Bytes } from '../http/api/contract/records.ts'
 import { bytesOf } from '../http/api/kafka/record-json.ts'
-import { linesOf } from './lines.ts'
 
 /** A record in the input of `bayou produce`. */
 export interface Entry {
@@ -17,7 +16,7 @@ export interface Entry {
   readonly partition?: number | undefined
   /** The size that this entry adds to the reported total of bytes sent. */
   readonly bytes: number
-  /** The number of its line in the input; for CSV, of its row below the header. */
+  /** The number of its line in the input, of its JSON value, or of its row of Parquet. */
   readonly line: number
 }
 
@@ -33,9 +32,9 @@ const recordLine = newRecord.extend({
 })
 
 /** Skips blank lines. Throws ApiError at a line that is no record, after it has yielded those before. */
-export async function* recordsOf(input: AsyncIterable<Buffer>, keepsPartitions: boolean): AsyncGenerator<Entry[]> {
+export async function* recordsOf(input: AsyncIterable<Buffer[]>, keepsPartitions: boolean): AsyncGenerator<Entry[]> {
   let line = 0
-  for await (const lines of linesOf(input)) {
+  for await (const lines of input) {
     const entries: Entry[] = []
     for (const bytes of lines) {
       line++
@@ -44,7 +43,7 @@ export async function* recordsOf(input: AsyncIterable<Buffer>, keepsPartitions: 
       const entry = isUtf8(bytes) ? entryOf(text, line, keepsPartitions) : 'it is not UTF-8'
       if (typeof entry === 'string') {
         yield entries
-        const hint = 'Only the lines before it were sent. --records expects the output format of bayou consume --json.'
+        const hint = '--records expects the output format of bayou consume --json.'
         throw new ApiError(400, 'INVALID_RECORD', `line ${line} is not a valid record: ${entry}`, hint)
       }
       entries.push(entry)

@@ -120,14 +120,14 @@ test('CSV becomes JSON with keys, and lines that get no columns are named', asyn
   await output(env, 'topics create sheet -p 1 -c bayou.value.format=json')
   await fails(bayou(env, 'produce sheet --csv', { input: 'id;total\n1;2\n3\n' }), 1, /line 3 has 1 field.*nothing was sent/)
   const sent = await bayou(env, 'produce sheet --key-column id', { input: 'id;total\r\n007;9,5\r\n' })
-  assert.deepEqual([sent.code, sent.error], [0, 'bayou: line 1 is the header, with the columns id, total\n'])
+  assert.deepEqual([sent.code, sent.error], [0, 'bayou: the columns are id (text), total (number)\n'])
   const { key, value } = JSON.parse(await output(env, 'consume sheet --from earliest --count 1 --json'))
   assert.deepEqual([key, value], ['007', '{"id":"007","total":9.5}'])
   const input = Buffer.from('{"total":1}\n{"total":\n{"city":"Köln"}\n', 'latin1')
   assert.match((await bayou(env, 'produce sheet', { input })).error, /^bayou: warning: line 2 is not JSON.*\nbayou: warning: 2 of 3 lines/)
   assert.equal((await bayou(env, 'produce untyped', { input })).error, '')
   assert.match(
-    (await bayou(env, 'produce sheet', { input: '[{"total":1},{"total":2}]' })).error,
+    (await bayou(env, 'produce sheet --format lines', { input: '[{"total":1},{"total":2}]' })).error,
     /line 1 is a JSON array, which becomes a single record/,
   )
 })

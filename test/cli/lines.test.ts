@@ -38,5 +38,5 @@ test('UTF-16 with a byte-order mark, as Windows saves it, becomes UTF-8', async 
   for (const bytes of [little, Buffer.from(little).swap16()]) {
     for (const size of [1, 3, 100]) assert.deepEqual(await read(bytes, size), ['grüß', '\u010A😀'])
   }
-  await assert.rejects(read(little.subarray(0, -1), 100), /starts with a UTF-16 byte order mark/)
+  await assert.rejects(read(little.subarray(0, -1), 100), /is not valid UTF-16LE/)
 })

@@ -36,6 +36,15 @@ export const walks: Walks = {
     await reader.block('bayou doctor', { prints: /data files .* are intact/ })
   },
 
+  async 'docs/FILES.md'(reader) {
+    await reader.sh('bayou serve --table-value-format auto')
+    const rows = ['UA,2,2013-01-01T10:00:00Z', 'UA,NA,2013-01-02T10:00:00Z', 'AA,-4,2013-07-01T10:00:00Z', 'UA,10,2013-07-02T10:00:00Z']
+    reader.write('flights.csv', `carrier,dep_delay,time_hour\n${rows.join('\n')}\n`)
+    await reader.block('bayou produce flights', { prints: /dep_delay \(number\)/ })
+    await reader.block('avg(dep_delay)', { prints: /^UA,3,6(\.0)?\r?\nAA,1,-4/m })
+    await reader.block('bayou consume flights', { prints: /^\{"carrier":"AA","dep_delay":-4,/m })
+  },
+
   async 'docs/ERASE.md'(reader) {
     await reader.sh(`bayou serve\necho '{"email":"alice@example.org"}' | bayou produce customers --key alice`)
     await reader.block('--key alice --dry-run', { prints: /^1 record of customers matches/m })

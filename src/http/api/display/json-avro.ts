@@ -12,6 +12,7 @@ import { ExactNumber, membersOf, parseExact } from './exact-json.ts'
 
 /** The defaults of a schema can make a short text very large. */
 const BYTES_MAX = 16 * 1024 * 1024
+const DECIMAL_BYTES_MAX = 512
 const nanosPerUnit: Readonly<Record<string, bigint>> = { millis: 1_000_000n, micros: 1000n, nanos: 1n }
 
 /** Why a value does not fit. `path` leads to it from the value that was being written. */
@@ -82,7 +83,7 @@ class AvroWriter {
     const plain = ordered.map(branch => [branch, json] as const)
     const named = branches
       .filter(branch => members?.size === 1 && members.has(labelOf(branch)))
-      .map(branch => [branch, members!.get(labelOf(branch))] as const)
+      .map(branch => [branch, inBranch(branch, members!.get(labelOf(branch)))] as const)
     const isPrintedWithName = branches.filter(({ kind }) => kind === 'record').length > 1
     const start = this.out.used
     let deepest: Misfit | undefined
@@ -149,6 +150,25 @@ class AvroWriter {
   }
 }
 
+/**
+ * Avro's own JSON encoding names the branches of unions, and writes a decimal as the string of its bytes. Returns such a decimal as a number.
+ * A string such as `"1.5"` is returned as it is, because it may well mean its digits.
+ */
+function inBranch(type: AvroType, json: unknown): unknown {
+  if ((type.kind !== 'bytes' && type.kind !== 'fixed') || type.json['logicalType'] !== 'decimal') return json
+  if (typeof json !== 'string' || /^-?\d+\.\d+$/.test(json)) return json
+  return decimalOfBytes(json, type.json, type.kind === 'fixed' ? type.size : null) ?? json
+}
+
+/** Returns null unless the characters are the bytes of a decimal of this type. */
+function decimalOfBytes(text: string, { precision, scale = 0 }: JsonObject, size: number | null): ExactNumber | null {
+  const bytes = Buffer.from(text, 'latin1')
+  if (text === '' || text.length > DECIMAL_BYTES_MAX || text.length !== (size ?? text.length) || bytes.toString('latin1') !== text)
+    return null
+  const unscaled = BigInt.asIntN(8 * bytes.length, BigInt(`0x${bytes.toString('hex')}`))
+  return String(unscaled).replace('-', '').length > Number(precision) ? null : new ExactNumber(`${unscaled}e${-Number(scale)}`)
+}
+
 /** Branches that would round a number, or take a text for Base64, are tried last. */
 function rankOf(type: AvroType): number {
   return ['bytes', 'fixed', 'double', 'float'].indexOf(type.kind)
@@ -165,14 +185,17 @@ function mustBe(types: readonly AvroType[]): Misfit {
 function descriptionOf(type: AvroType): string {
   if (type.kind === 'enum') return `one of ${[...type.symbols].join(', ')}`
   const { logicalType, precision, scale = 0 }: JsonObject = type.kind === 'union' ? {} : type.json
-  if (logicalType === 'decimal') return `decimal(${Number(precision)},${Number(scale)})`
+  if (logicalType === 'decimal') return `a decimal(${Number(precision)},${Number(scale)}) without quotes`
   if (typeof logicalType === 'string') return logicalType
   return type.kind === 'fixed' ? `${type.size} bytes in Base64` : type.kind === 'bytes' ? 'bytes in Base64' : labelOf(type)
 }
 
 /** Reads a decimal, a UUID or Base64. `size` is that of a `fixed`. */
-function bytesOf(json: unknown, { logicalType, precision, scale = 0 }: JsonObject, size: number | null): Buffer | null {
+function bytesOf(json: unknown, type: JsonObject, size: number | null): Buffer | null {
+  const { logicalType, precision, scale = 0 } = type
   if (logicalType === 'decimal') {
+    // As digits "5" is 5.00, and as bytes it is 0.53.
+    if (typeof json === 'string' && decimalOfBytes(json, type, size) !== null) return null
     const number = typeof json === 'string' ? new ExactNumber(json) : json
     const unscaled = number instanceof ExactNumber ? number.unscaled(Number(scale)) : null
     if (unscaled === null || String(unscaled).replace('-', '').length > Number(precision) || (size ?? 0) > BYTES_MAX) return null

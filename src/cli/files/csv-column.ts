@@ -1,0 +1,209 @@
+/**
+ * The rule for the type of a CSV column (docs/FILES.md). A column keeps the readings that fit all its cells, and is text if none does. What
+ * it leaves open, the other columns settle, or else the input is refused.
+ */
+import { booleans, dates, hasShortYear, isId, isMissing, numbers } from './csv-readings.ts'
+import type { ColumnType, DateOrder, DecimalMark, Reading } from './csv-readings.ts'
+import { invalid } from './refusal.ts'
+
+export interface TypeOptions {
+  readonly decimal?: DecimalMark
+  readonly dateOrder?: DateOrder
+  /** Cells that are null in every column. */
+  readonly null?: readonly string[]
+  /** Columns that stay text. */
+  readonly text?: readonly string[]
+  readonly keyColumn?: string
+}
+
+/** Returns the words for a line of the file that is being read. */
+export type Place = (line: number) => string
+
+/** Text is explained if most of this many first cells are something else. */
+const COUNTED_CELLS = 1000
+const NULL_HINT = 'If that marks a missing value, name it with --null'
+
+export class CsvColumn {
+  readonly name: string
+  /** Those that fit all cells so far. After `settleTypes`, the first one applies. */
+  readings: readonly Reading[]
+  /** The first cell of each kind, with its place. */
+  readonly first: {
+    /** Neither empty nor a mark for a missing value. */
+    value?: string
+    na?: string
+    /** It ruled out a reading and left others. */
+    telling?: string
+    /** The readings that are left differ on it. */
+    ambiguous?: string
+    shortYear?: string
+    /** It ruled out the last reading. */
+    odd?: string
+    /** A filter or a key would miss it because of a space. */
+    padded?: string
+  } = {}
+  /** Whether a cell is like `9,50`, and so more likely an amount than a list. */
+  hasAmounts = false
+  readonly #all: readonly Reading[]
+  readonly #label: string
+  readonly #nulls: readonly string[]
+  readonly #isKey: boolean
+  readonly #isVersion: boolean
+  #cells = 0
+  #readable = 0
+
+  constructor(name: string, isText: boolean, { decimal, dateOrder, null: nulls = [], keyColumn }: TypeOptions) {
+    this.name = name
+    const ofNumbers = decimal === undefined ? [numbers['.'], numbers[',']] : [numbers[decimal]]
+    const ofDates = dateOrder === undefined ? [dates.dmy, dates.mdy] : [dates[dateOrder]]
+    this.readings = this.#all = isText ? [] : [...ofNumbers, ...ofDates, booleans]
+    this.#label = `${JSON.stringify(name)}:`
+    this.#nulls = nulls
+    this.#isKey = name === keyColumn
+    this.#isVersion = /(?<!con)version|^release$/i.test(name)
+  }
+
+  get type(): ColumnType {
+    return this.readings[0]?.type ?? 'text'
+  }
+
+  /** Whether it is text although most of its first cells are not. */
+  get isSpoiled(): boolean {
+    return this.readings.length === 0 && this.#readable > 0 && this.#readable * 2 >= this.#cells
+  }
+
+  note(cell: string, line: number, place: Place): void {
+    if (this.#cells < COUNTED_CELLS || !this.#isAsJson(cell)) this.#note(cell, line, place)
+  }
+
+  #note(cell: string, line: number, place: Place): void {
+    const { first } = this
+    const text = cell.trim()
+    if (text === '' || this.#nulls.includes(text)) return
+    const here = (): string => `${JSON.stringify(text.slice(0, 60))} in ${place(line)}`
+    if (cell !== text && (this.#isKey || cell.startsWith(' '))) first.padded ??= `${JSON.stringify(cell.slice(0, 60))} in ${place(line)}`
+    if (isMissing(text)) return void (text === 'NA' && (first.na ??= here()))
+    first.value ??= here()
+    if (this.readings.length > 0) this.#narrow(text, here)
+    if (this.#cells >= COUNTED_CELLS) return
+    this.#cells++
+    // Ids are meant to be text.
+    if (isId(text) || this.#isVersion) this.#readable = -Infinity
+    else if (this.readings.length > 0 || this.#all.some(({ jsonOf }) => jsonOf(text) !== null)) this.#readable++
+  }
+
+  /** Returns the JSON of a cell. */
+  jsonOf(cell: string): string {
+    const text = cell.trim()
+    const reading = this.readings[0]
+    if (text === '' || this.#nulls.includes(text)) return 'null'
+    if (reading === undefined) return JSON.stringify(cell)
+    const json = isMissing(text) ? 'null' : reading.jsonOf(text)
+    if (json === null) throw new Error('the file changed while it was read')
+    return json
+  }
+
+  member(cell: string): string {
+    return this.#label + (this.#isAsJson(cell) ? cell : this.jsonOf(cell))
+  }
+
+  /** A shortcut for the most common cells: short whole numbers among numbers, which every reading of numbers leaves as they are. */
+  #isAsJson(cell: string): boolean {
+    if (this.readings[0]?.type !== 'number' || cell.length === 0 || cell.length > 15) return false
+    for (let at = 0; at < cell.length; at++) if (cell.charCodeAt(at) < 0x30 || cell.charCodeAt(at) > 0x39) return false
+    return (cell.length === 1 || !cell.startsWith('0')) && !this.#nulls.includes(cell)
+  }
+
+  #narrow(text: string, here: () => string): void {
+    const { first } = this
+    let json: string | null = null
+    let isAmbiguous = false
+    for (const reading of this.readings) {
+      // As a number, the version 1.10 would be 1.1.
+      const found = this.#isVersion && text.includes('.') ? null : reading.jsonOf(text)
+      if (found === null) {
+        this.readings = this.readings.filter(other => other !== reading)
+        first.telling = here()
+      } else isAmbiguous ||= found !== (json ??= found)
+    }
+    if (json === null) return void (first.odd = here())
+    if (isAmbiguous) first.ambiguous ??= here()
+    if (json === text) return
+    if (this.type === 'number') this.hasAmounts ||= /,\d\d/.test(text)
+    else if (this.type === 'date' && json.slice(1, -1) !== text && hasShortYear(text)) first.shortYear ??= here()
+  }
+}
+
+/** To be called after the last `note`. `delimiters` are those of the files. Throws ApiError. */
+export function settleTypes(columns: readonly CsvColumn[], delimiters: ReadonlySet<string>, options: TypeOptions): void {
+  const filled = columns.filter(({ first }) => first.value !== undefined)
+  const ofType = (type: ColumnType): CsvColumn[] => filled.filter(column => column.type === type)
+  if (options.decimal === undefined) keep(ofType('number'), numbers[markOf(ofType('number'), delimiters, columns.length)])
+  if (options.dateOrder === undefined) settleDates(ofType('date'))
+}
+
+/** The columns that fit only one of two readings. */
+function showing(columns: readonly CsvColumn[], reading: Reading): CsvColumn[] {
+  return columns.filter(({ readings }) => readings.length === 1 && readings[0] === reading)
+}
+
+function keep(columns: readonly CsvColumn[], reading: Reading): void {
+  for (const column of columns) {
+    column.readings = column.readings.filter(other => other === reading)
+    if (column.readings.length === 0) column.first.odd = column.first.telling!
+  }
+}
+
+/** Returns the decimal mark of the whole input. */
+function markOf(columns: readonly CsvColumn[], delimiters: ReadonlySet<string>, width: number): DecimalMark {
+  const [dots, commas] = [showing(columns, numbers['.']), showing(columns, numbers[','])]
+  const refuse = ({ name }: CsvColumn, problem: string): never => {
+    const hint = `Set the decimal separator with --decimal . or --decimal , or keep the column as text with --text ${name}`
+    throw invalid(`in the column ${name}, ${problem}`, hint)
+  }
+  if (dots[0] !== undefined && commas[0] !== undefined && delimiters.has(';'))
+    refuse(commas[0], `${commas[0].first.telling} has a decimal comma, but ${dots[0].first.telling} has a decimal point`)
+  if (dots.length > 0) return '.'
+  if (commas.length > 0 && !delimiters.has(',')) return ','
+  const amounts = commas.find(column => column.hasAmounts)
+  if (amounts !== undefined) refuse(amounts, `${amounts.first.telling} could be a number or a list`)
+  // Between commas, 45.125 is a fraction. A comma within a cell may be that of a spreadsheet in any language.
+  const isPlain = delimiters.has(',') && width > 1
+  const open = columns.find(({ first, readings, hasAmounts }) => first.ambiguous && readings.length > 1 && (hasAmounts || !isPlain))
+  return open === undefined ? '.' : refuse(open, `the separator in ${open.first.ambiguous} could be a decimal or a thousands separator`)
+}
+
+function settleDates(columns: readonly CsvColumn[]): void {
+  const shown = [dates.dmy, dates.mdy].filter(reading => showing(columns, reading).length > 0)
+  for (const column of columns) {
+    const { name, first, readings } = column
+    const hint = `Set --date-order to dmy, mdy or ymd, or keep the column as text with --text ${name}`
+    if (first.shortYear !== undefined) throw invalid(`in the column ${name}, ${first.shortYear} has a year of two digits`, hint)
+    if (first.ambiguous === undefined || readings.length === 1) continue
+    if (shown.length !== 1) throw invalid(`in the column ${name}, day and month cannot be told apart, as in ${first.ambiguous}`, hint)
+    column.readings = shown
+  }
+}
+
+/** Checks the types against those that the topic has, and explains text that may come as a surprise. Throws ApiError. */
+export function checkTypes(
+  columns: readonly CsvColumn[],
+  known: ReadonlyMap<string, ColumnType>,
+  options: TypeOptions,
+  warn: (text: string) => void,
+): void {
+  const isNaMissing = columns.some(({ first, type }) => first.na !== undefined && first.value !== undefined && type !== 'text')
+  for (const column of columns) {
+    const { name, type, first } = column
+    const before = known.get(name)
+    const hint = `${NULL_HINT}. To send the column as text, use --text ${name}`
+    if (first.value === undefined) {
+      if (first.na !== undefined && type !== 'text' && before === undefined && !isNaMissing)
+        throw invalid(`the column ${name} has no other value than ${first.na}`, hint)
+    } else if (before !== undefined && before !== type && options.text?.includes(name) !== true)
+      throw invalid(`the column ${name} has ${before}s in the topic, but ${first.odd ?? first.value} is no ${before}`, hint)
+    if (column.isSpoiled) warn(`the column ${name} is sent as text, because of ${first.odd}. ${NULL_HINT}`)
+    if (first.padded !== undefined && (type === 'text' || name === options.keyColumn))
+      warn(`the column ${name} is sent with leading or trailing spaces in its values, as in ${first.padded}`)
+  }
+}

@@ -1,0 +1,74 @@
+/** The ways in which a cell of CSV can be a number, a date or a boolean. */
+import { parseTime } from '../../../storage/values/json-forms/time-reader.ts'
+
+export type ColumnType = 'number' | 'date' | 'boolean' | 'text'
+export type DecimalMark = '.' | ','
+export const dateOrders = ['dmy', 'mdy', 'ymd'] as const
+export type DateOrder = (typeof dateOrders)[number]
+
+export interface Reading {
+  readonly type: ColumnType
+  /** Returns the JSON of a trimmed cell, or null if it cannot be read in this way. */
+  readonly jsonOf: (text: string) => string | null
+}
+
+/** What programs write for a missing value. */
+const MISSING: ReadonlySet<string> = new Set(['NA', 'N/A', 'n/a', '#N/A', String.raw`\N`, 'NULL', 'null', 'NaN', 'nan'])
+export const isMissing = (text: string): boolean => text.length <= 4 && MISSING.has(text)
+
+/** Ids and phone numbers, which would lose a zero or a plus, or be rounded by readers of JSON. */
+export const isId = (text: string): boolean => /^([0+]\d+|-?\d{16,})$/.test(text)
+
+export const numbers: Readonly<Record<DecimalMark, Reading>> = { '.': numberReading('.', ','), ',': numberReading(',', '.') }
+export const dates: Readonly<Record<DateOrder, Reading>> = { dmy: dateReading('dmy'), mdy: dateReading('mdy'), ymd: dateReading('ymd') }
+export const booleans: Reading = { type: 'boolean', jsonOf: text => (/^(true|false)$/i.test(text) ? text.toLowerCase() : null) }
+
+/** Numbers keep their digits. */
+function numberReading(mark: DecimalMark, thousands: DecimalMark): Reading {
+  const asJson = mark === '.' ? /^-?(?:0|[1-9]\d{0,14})(?:\.\d+)?$/ : /^-?(?:0|[1-9]\d{0,14})$/
+  const whole = String.raw`0|[1-9]\d*|[1-9]\d{0,2}(?:[${thousands}'’\u00a0\u202f]\d{3})+`
+  const number = new RegExp(String.raw`^([-−+]?)(${whole})?(?:[${mark}](\d+))?(e[+-]?[0-2]?\d{1,2})?$`, 'i')
+  const jsonOf = (text: string): string | null => {
+    if (asJson.test(text)) return text
+    const [, sign, digits, fraction, exponent = ''] = number.exec(text) ?? []
+    // Programs write an exponent with a sign, after a fraction, or like `1e3`. `12E3` is a code.
+    if (fraction === undefined && (digits === undefined || sign === '+' || /\d\de\d|E\d/.test(text))) return null
+    const json = `${sign === '' || sign === '+' ? '' : '-'}${digits?.replaceAll(/\D/g, '') ?? 0}${fraction === undefined ? '' : `.${fraction}`}`
+    return isId(json) ? null : json + exponent
+  }
+  return { type: 'number', jsonOf }
+}
+
+const MONTHS = 'january february march april may june july august september october november december'.split(' ')
+const DAY = String.raw`(?:[a-z]{3,9}, )?(\d{1,4}|[a-z]{3,9})(\.? |[-/.])(\d{1,2}|[a-z]{3,9})(?:\2|[,.]? )(\d{4}|\d\d?)`
+const CLOCK = String.raw`(?:T|,? )(\d\d?):(\d\d)(:\d\d(?:\.\d+)?)?(?:\s?([ap])m)?( ?(?:Z|UTC|[+-]\d\d(?::?\d\d)?))?`
+const DATE = new RegExp(`^${DAY}(?:${CLOCK})?$`, 'i')
+const parsed = { seconds: 0, nanos: 0 }
+
+/** Whether a date has a year of two digits, which could also be its day. */
+export const hasShortYear = (text: string): boolean => !/\d{4}/.test(text.replace(/\d:\d.*/, ''))
+
+/** `order` counts only where the cell leaves it open. Dates become ISO 8601, and those that are stay as they are. */
+function dateReading(order: DateOrder): Reading {
+  const jsonOf = (text: string): string | null => {
+    if (parseTime(text, parsed) !== null) return `"${text}"`
+    const [, first, separator, second = '', third = '', hour, minute, seconds = ':00', half, zone = ''] = DATE.exec(text) ?? []
+    // Versions look like 1.2.10 and 2024.1.5.
+    if (first === undefined || (separator === '.' && third.length < 4 && Math.min(first.length, second.length, third.length) < 2))
+      return null
+    const isYearFirst = /^\d{4}/.test(first) || (order === 'ymd' && third.length < 4)
+    const actual = isYearFirst ? 'ymd' : /^\D/.test(first) ? 'mdy' : /^\D/.test(second) ? 'dmy' : order
+    const partOf = (letter: string): string => [first, second, third][actual.indexOf(letter)]!
+    const year = partOf('y').length === 2 ? (Number(partOf('y')) < 69 ? '20' : '19') + partOf('y') : partOf('y')
+    const month = Number(partOf('m')) || MONTHS.findIndex(name => name.startsWith(partOf('m').toLowerCase())) + 1
+    const hours = half === undefined || Number(hour) > 12 ? hour : (Number(hour) % 12) + (/p/i.test(half) ? 12 : 0)
+    const clock = hours === undefined ? '' : ` ${padded(hours)}:${minute}${seconds}${zone}`
+    const iso = `${year}-${padded(month)}-${padded(partOf('d'))}${clock}`
+    return parseTime(iso, parsed) === null ? null : `"${iso}"`
+  }
+  return { type: 'date', jsonOf }
+}
+
+function padded(part: string | number): string {
+  return String(part).padStart(2, '0')
+}

@@ -1,0 +1,44 @@
+/** What a topic expects of the records of a file. Nothing is known of a topic that is new, or that the user may only write to. */
+import { messageOrUndefined } from '../../../storage/json/message-json.ts'
+import { parseTime } from '../../../storage/values/json-forms/time-reader.ts'
+import type { Api } from '../../http/api/contract/routes.ts'
+import type { TopicDetail } from '../../http/api/contract/topics.ts'
+import { usageError } from '../failure.ts'
+import type { ColumnType } from './csv-readings.ts'
+
+const RECENT_RECORDS = 1000
+/** The default of `message.timestamp.after.max.ms`. */
+const AHEAD_MS = 3_600_000
+
+/** The fields that have one type in the newest records. */
+export async function recentTypes(api: Api, detail: TopicDetail | null): Promise<Map<string, ColumnType>> {
+  if (detail?.operations.includes('READ') !== true) return new Map()
+  const { records } = await api.call('GET /topics/:topic/records', { topic: detail.name, from: 'latest', limit: RECENT_RECORDS })
+  const types = new Map<string, ColumnType | null>()
+  for (const { value } of records) {
+    const object = typeof value === 'string' && value.startsWith('{') ? messageOrUndefined(value) : undefined
+    for (const [name, member] of Object.entries(object ?? {})) {
+      if (member === null) continue
+      const [type, before = type] = [typeOf(member), types.get(name)]
+      const areStrings = [type, before].every(one => one === 'text' || one === 'date')
+      types.set(name, type === before ? type : areStrings ? 'text' : null)
+    }
+  }
+  return new Map([...types].filter((entry): entry is [string, ColumnType] => entry[1] !== null))
+}
+
+function typeOf(value: unknown): ColumnType | null {
+  if (typeof value === 'string') return parseTime(value, { seconds: 0, nanos: 0 }) === null ? 'text' : 'date'
+  return typeof value === 'number' ? 'number' : typeof value === 'boolean' ? 'boolean' : null
+}
+
+/** How far a timestamp may be in the future. Throws ApiError if the topic would replace it. */
+export async function aheadMsOf(api: Api, detail: TopicDetail | null): Promise<number> {
+  if (detail === null) return AHEAD_MS
+  if (!detail.operations.includes('DESCRIBE_CONFIGS')) return Infinity
+  const { configs } = await api.call('GET /topics/:topic/configs', { topic: detail.name })
+  const config = (wanted: string): string | null | undefined => configs.find(({ name }) => name === wanted)?.value
+  if (config('message.timestamp.type') === 'LogAppendTime')
+    throw usageError(`--timestamp-column has no effect, because ${detail.name} has message.timestamp.type=LogAppendTime`)
+  return Number(config('message.timestamp.after.max.ms') ?? AHEAD_MS)
+}
