@@ -75,7 +75,7 @@ const oldClients = [
 
 /** What programs and administrators can notice although the protocol is the same. */
 const differences = [
-  'A topic without a retention [keeps its records forever](CONCEPTS.md#retention), where Kafka keeps them for seven days. The age of a record counts from its arrival if that is later than its timestamp, and a topic keeps its retention if a broker setting is removed. The other defaults of topics and groups are those of Kafka.',
+  'A topic without a retention [keeps its records forever](CONCEPTS.md#retention), where Kafka keeps them for seven days. The age of a record counts from its arrival if that is later than its timestamp, and a topic keeps its retention if a broker setting is removed. A streams group has at most 500 members, where Kafka has no limit; `group.streams.max.size` raises that. The other defaults of topics and groups are those of Kafka.',
   'Brokers do not replicate, because the object store does. A replication factor from 1 to 16 is accepted and shown: a topic with the factor 3 has the replicas `1,2,0` among three brokers and `0,0,0` with one, all in sync. ' +
     '`min.insync.replicas` can have any value.',
   'All partitions of a topic have one leader, unless it is [split](CLUSTERS.md#a-topic-larger-than-one-broker). With several brokers, ' +

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import type { DeltaField } from '../../storage/delta/schema.ts'
 import type { Clock } from '../../storage/env.ts'
-import { proxiedFetch } from '../runtime/proxied-fetch.ts'
+import { proxiedFetch } from '../security/proxied-fetch.ts'
 import { CatalogError, REQUEST_TIMEOUT_MS } from './catalog.ts'
 import type { Catalog, Entry, FoundEntry, TableEntry } from './catalog.ts'
 import { sqlType } from './entries.ts'

@@ -4,7 +4,7 @@
  */
 import * as oidc from 'openid-client'
 import type { Clock } from '../../storage/env.ts'
-import { proxiedFetch } from '../runtime/proxied-fetch.ts'
+import { proxiedFetch } from './proxied-fetch.ts'
 import type { TokenVerifier } from './oauth-tokens.ts'
 
 export interface ProviderOptions {

@@ -7,7 +7,7 @@ import { SingleFlight } from '../../storage/tasks/single-flight.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { readTextFile } from '../config/text-file.ts'
 import type { Logger } from '../logging/logging.ts'
-import { proxiedFetch } from '../runtime/proxied-fetch.ts'
+import { proxiedFetch } from './proxied-fetch.ts'
 import { SecuritySettingError } from './setting-error.ts'
 
 export interface KeySetOptions {

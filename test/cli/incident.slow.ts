@@ -73,7 +73,7 @@ for (const [port, env] of Object.entries(ports)) {
       await run(`produce ${source} --records`, lines(records))
       await fails(bayou(env(), `copy ${source} mistyped`), 1, /mistyped: does not exist/)
       assert.equal((await json(`copy ${source} ${target} --set-header try=2`)).records, 9000)
-      const byPlace = (a: any, b: any) => a.partition - b.partition || a.offset - b.offset
+      const byPlace = (a, b) => a.partition - b.partition || a.offset - b.offset
       const expected = (await recordsOf(source)).map(record => ({
         ...record,
         topic: target,

@@ -239,6 +239,17 @@ test('kafkajs is not sent to a broker that has crashed', async t => {
   const { signal } = new AbortController()
   const crashed = journal.state.version
   await announceServing(journal, crashed, signal)
+  // A broker that leads a topic is preferred as a front.
+  const topic = {
+    id: 'dGVzdC10b3BpYy1pZC0wMA',
+    name: 'led',
+    partitions: 1,
+    configs: {},
+    location: 'topics/led',
+    createdMs: 0,
+    internal: false,
+  }
+  await journal.append(() => [{ type: 'topic-created', topic, leader: crashed }])
   let listed = 2
   for (let n = 0; listed === 2; n++) {
     assert.ok(n < 100)

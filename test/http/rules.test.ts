@@ -7,7 +7,8 @@ import { gridRoutes } from './route-grid.ts'
 test('the routes and their rules are those of the grid', async () => {
   const prefixes = { '/api/v1/*': '/api/v1', '/iceberg/*': '/iceberg/v1' }
   const declared = {}
-  for (const service of (await startCluster(1)).brokers[0].httpServices)
+  // With `auto`, /metrics is open and leaves out names: see test/security/absent-security.test.ts.
+  for (const service of (await startCluster(1, { '--http-auth': 'none' })).brokers[0].httpServices)
     for (const { key, rule } of (await service.routes()).all) {
       const { admits, exposes, acl } = rule
       const whole = key.replace(' ', ` ${prefixes[service.dialect.paths[0]] ?? ''}`)

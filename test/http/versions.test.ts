@@ -36,7 +36,7 @@ async function offsets(...args: string[]): Promise<readonly [number, string]> {
     drain: () => assert.fail(),
     addUser: () => assert.fail(),
   }
-  return [await runCli(['offsets', '--http', subject.broker.http, ...args], host), text]
+  return [await runCli(['offsets', ...(args.includes('--http') ? [] : ['--http', subject.broker.http]), ...args], host), text]
 }
 
 test('a group starts at a version, and reads what was not in the table then', async t => {

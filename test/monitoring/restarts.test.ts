@@ -29,7 +29,7 @@ function withOtherBroker(status: string) {
     pass,
     /** `notReady` is undefined if it does not answer. */
     isRestart: (notReady?: string) => {
-      const report = notReady === undefined ? null : { status: { notReady }, troubledTables: 0 }
+      const report = notReady === undefined ? null : { status: { notReady }, troubledTables: 0, unserved: [] }
       return troublesOf({ broker: { journal, env } }, [{ broker: other, report }])[0]!.isRestart
     },
     async levelsOfFailures(...pauses: number[]) {

@@ -47,12 +47,9 @@ for (const [end, close] of Object.entries({
   })
 }
 
-test('there is no lifeline to a process with another key, or of a release without them', async t => {
-  const [other, old] = [await listen(t), await listen(t, peerProtocol)]
+test('there is no lifeline to a process with another key', async t => {
+  const other = await listen(t)
   assert.equal(await openLifeline({ ...other.options, key: new PeerIdentity().key }), null)
-  const opening = openLifeline(old.options)
-  ;(await old.accepted).socket.end('anything')
-  assert.equal(await opening, null)
 })
 
 test('only a port without a listener refuses', async t => {

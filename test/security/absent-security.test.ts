@@ -101,7 +101,7 @@ test('the HTTP port is closed if its clients would have to authenticate on the K
 async function pathsWithNames(t: TestContext, args: readonly string[]): Promise<string[]> {
   const broker = await startEmbeddedBroker({ store: 'memory:', args })
   t.after(() => broker.stop())
-  const client = args.includes(sasl[0]!) ? await logIn(broker.address, 'admin') : await RawClient.connect(broker.address)
+  const client = args[0]?.startsWith(sasl[0]!) ? await logIn(broker.address, 'admin') : await RawClient.connect(broker.address)
   t.after(() => client.close())
   await produceOk(client, await createTopic(client, { name: 'layoffs' }), batchOf(['a']))
   const textOf = async (path: string): Promise<string> => await (await fetch(broker.http + path)).text()
@@ -115,7 +115,7 @@ async function pathsWithNames(t: TestContext, args: readonly string[]): Promise<
 test('without http.auth, the port shows names only to clients that could learn them from Kafka', async t => {
   assert.deepEqual(await pathsWithNames(t, secured), [])
   assert.deepEqual(await pathsWithNames(t, [...sasl, '--http-metrics-public']), ['/metrics'])
-  const beside = [sasl[0]!, ...secured.slice(1), '--listeners=SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0']
+  const beside = [`${sasl[0]},PLAINTEXT://127.0.0.1:0`, ...secured.slice(1)]
   assert.deepEqual(await pathsWithNames(t, beside), [])
   for (const args of [[], [...sasl, '--http-auth=none'], [authorizer, '--super-users=User:ANONYMOUS']])
     assert.deepEqual((await pathsWithNames(t, args)).slice(0, 3), ['/metrics', '/v1/topics', '/api/v1/topics'], args.join())

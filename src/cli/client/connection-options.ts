@@ -5,12 +5,12 @@
 import { clientVariables } from '../../config/client-variables.ts'
 import { usageError } from '../failure.ts'
 import { contextNamed, readContexts } from './contexts.ts'
+import type { Environment } from './contexts.ts'
 
 type Name = keyof typeof clientVariables
 export type TargetOptions = { readonly [N in Name]?: (N extends 'tls' ? boolean : string) | undefined }
 /** `httpToken` counts only for the HTTP port. */
 export type Connection = TargetOptions & { readonly httpToken?: string }
-export type Environment = Readonly<Record<string, string | undefined>>
 
 const names = [...Object.keys(clientVariables), 'httpToken'] as (keyof Connection)[]
 const addresses = ['broker', 'url'] as const

@@ -6,7 +6,8 @@ import { jsonOrUndefined } from '../../../storage/json/json-or-undefined.ts'
 import { readTextFile } from '../../config/text-file.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import { usageError } from '../failure.ts'
-import type { Environment } from './connection-options.ts'
+
+export type Environment = Readonly<Record<string, string | undefined>>
 
 const FILE_BYTES_MAX = 4 * 1024 * 1024
 

@@ -8,7 +8,8 @@ import type { Address } from '../../config/setting.ts'
 import { readPemFile } from '../../config/text-file.ts'
 import { usageError } from '../failure.ts'
 import { connectionOf } from './connection-options.ts'
-import type { Connection, Environment, TargetOptions } from './connection-options.ts'
+import type { Connection, TargetOptions } from './connection-options.ts'
+import type { Environment } from './contexts.ts'
 
 export interface KafkaTarget extends Credentials {
   /** Tried in this order. */

@@ -7,7 +7,7 @@ import stringWidth from 'string-width'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import { withoutControls } from '../../config/printable.ts'
 import { decodeText } from '../../config/text-file.ts'
-import type { Environment } from '../client/connection-options.ts'
+import type { Environment } from '../client/contexts.ts'
 import { usageError } from '../failure.ts'
 import { linesOf } from '../lines.ts'
 

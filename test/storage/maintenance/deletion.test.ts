@@ -249,9 +249,12 @@ describe('retention', () => {
   test('what is beyond retention.bytes goes, and only that', async () => {
     const store = newStore()
     // A record has four bytes, and its file hundreds.
+    // Until its flush it counts with its batch, as in Kafka, so the limit is set afterwards.
+    const first = await startEngine(store)
+    for (const timestamp of [1, 2, 3, 4, 5]) await produceAndFlush(first.partition(TOPIC, 0)!, [timestamp])
+    await first.close(1000)
     const engine = await startEngine(store, { retention: { ms: -1, bytes: 10 } })
     const log = engine.partition(TOPIC, 0)!
-    for (const timestamp of [1, 2, 3, 4, 5]) await produceAndFlush(log, [timestamp])
     await eventually('two files go', () => log.logStartOffset === 2)
     await eventually('their rows go', async () => (await rowsOf(engine, store)).join() === '2,3,4')
     await engine.close(1000)

@@ -127,14 +127,13 @@ test('strings come back whether they repeat or not', async () => {
 })
 
 test('columns that were declared as TIMESTAMP and DATE take strings; other spellings come back too', async () => {
-  const fitting = ['{"at":"2026-03-01T10:00:00.123Z","day":"2026-03-01"}', '{"at":"1969-12-31T23:59:59.999Z","day":null}']
-  const asBytes = [
+  const fitting = [
+    '{"at":"2026-03-01T10:00:00.123Z","day":"2026-03-01"}',
+    '{"at":"1969-12-31T23:59:59.999Z","day":null}',
     '{"at":"2026-03-01T10:00:00+01:00"}',
     '{"at":"2026-03-01T10:00:00.123456Z"}',
-    '{"day":"2026-02-30"}',
-    '{"at":"soon"}',
-    '{"at":"x',
   ]
+  const asBytes = ['{"day":"2026-02-30"}', '{"at":"soon"}', '{"at":"x']
   const file = await encode([...fitting, ...asBytes], 0, [
     { name: 'at', type: 'timestamp' },
     { name: 'day', type: 'date' },
