@@ -25,6 +25,11 @@ const tags = {
 } as const
 /** Maximum nesting of objects and arrays. Deeper JSON could not be printed back. */
 const nestingMax = 100
+/**
+ * The items (`valueLimits`) that a value or a name costs, and the characters of a string that cost one more. Printing parses the text into a
+ * tree, so these give it about the budget of a JSON message.
+ */
+const [itemsPerValue, charactersPerItem] = [2, 8]
 
 const double = new Float64Array(1)
 const doubleBytes = new Uint8Array(double.buffer)
@@ -59,10 +64,11 @@ const readers: Readonly<Record<JsonMessage, (input: WireInput, nesting: number) 
     const members = new Map<string, string | null>()
     eachField(input, tag => {
       if (tag !== tags.items) return false
-      const entry: [string, string | null] = ['', 'null']
+      input.spend(2 * itemsPerValue)
+      const entry: [string, string | null] = ['""', 'null']
       inside(input, () =>
         eachField(input, inner => {
-          if (inner === tags.key) entry[0] = readText(input)
+          if (inner === tags.key) entry[0] = readString(input)
           else if (inner === tags.member) entry[1] = inside(input, () => readers.value(input, nesting + 1))
           return inner === tags.key || inner === tags.member
         }),
@@ -71,12 +77,17 @@ const readers: Readonly<Record<JsonMessage, (input: WireInput, nesting: number) 
       return true
     })
     if (members.values().some(text => text === null)) return null
-    return `{${Array.from(members, ([name, text]) => `${JSON.stringify(name)}:${text}`).join()}}`
+    return `{${Array.from(members, ([name, text]) => `${name}:${text}`).join()}}`
   },
   list(input, nesting) {
     if (nesting >= nestingMax) return null
     const elements: (string | null)[] = []
-    eachField(input, tag => tag === tags.items && elements.push(inside(input, () => readers.value(input, nesting + 1))) > 0)
+    eachField(input, tag => {
+      if (tag !== tags.items) return false
+      input.spend(itemsPerValue)
+      elements.push(inside(input, () => readers.value(input, nesting + 1)))
+      return true
+    })
     return elements.includes(null) ? null : `[${elements.join()}]`
   },
   value(input, nesting) {
@@ -88,7 +99,7 @@ const readers: Readonly<Record<JsonMessage, (input: WireInput, nesting: number) 
       } else if (tag === tags.number) {
         doubleBytes.set(input.bytes.subarray(input.take(8), input.at))
         text = !Number.isFinite(double[0]) ? null : Object.is(double[0], -0) ? '-0' : String(double[0])
-      } else if (tag === tags.string) text = JSON.stringify(readText(input))
+      } else if (tag === tags.string) text = readString(input)
       else if (tag === tags.struct || tag === tags.list)
         text = inside(input, () => readers[tag === tags.list ? 'list' : 'struct'](input, nesting))
       else return false
@@ -116,9 +127,12 @@ function inside<T>(input: WireInput, read: () => T): T {
   return result
 }
 
-function readText(input: WireInput): string {
+/** Returns a string as JSON. */
+function readString(input: WireInput): string {
   const start = input.take(readLength(input))
-  return Buffer.from(input.bytes.buffer, input.bytes.byteOffset + start, input.at - start).toString()
+  const text = JSON.stringify(Buffer.from(input.bytes.buffer, input.bytes.byteOffset + start, input.at - start).toString())
+  input.spend(Math.floor(text.length / charactersPerItem))
+  return text
 }
 
 function putValue(out: PrintedBytes, bytes: Buffer, value: JsonValue): void {

@@ -293,6 +293,17 @@ test('well-known messages of Protobuf are one column each', () => {
   assert.deepEqual([rows.row(), missedOf(rows.schema)], [{ took: '1.000000001', days: [null] }, ['days number']])
 })
 
+test('a Value or Struct of Protobuf beyond the limit on items is stored as bytes', () => {
+  const rows = new Rows()
+  const repeated = (item: Buffer, count: number) => Buffer.alloc(item.length * count, item)
+  const listOf = (count: number) => field(1, field(6, repeated(field(1, numbers(4, 1)), count)))
+  assert.equal(rows.add(wellKnown, listOf(10_000)), null)
+  assert.equal(rows.add(wellKnown, listOf(2_000_001)), 'limit')
+  assert.equal(rows.add(wellKnown, field(2, repeated(field(1), 1_000_001))), 'limit')
+  // Each of these bytes takes six in JSON.
+  assert.equal(rows.add(wellKnown, field(1, field(3, Buffer.alloc(6_000_000, 1)))), 'limit')
+})
+
 test('a Value of Protobuf is its JSON text, and damaged bytes do no harm', () => {
   const property = fc.property(fc.jsonValue({ maxDepth: 3 }), fc.nat(), fc.nat(255), (value, at, byte) => {
     const json = JSON.parse(JSON.stringify(value).replaceAll('"__proto__"', '"p"')) as null
