@@ -89,9 +89,14 @@ export class Place {
   }
 
   below(name: string): Place {
+    return this.#below.get(name) ?? this.#find(name)
+  }
+
+  /** Notes the place under the name as it is written too, which saves later templates its conversion. */
+  #find(name: string): Place {
     const key = pathName([name])
-    let place = this.#below.get(key)
-    if (place === undefined) this.#below.set(key, (place = new Place(this, name)))
+    const place = this.#below.get(key) ?? new Place(this, name)
+    this.#below.set(key, place).set(name, place)
     return place
   }
 }

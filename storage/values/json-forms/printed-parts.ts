@@ -6,7 +6,7 @@ import { remembered } from '../remembered.ts'
 import { listStep, mapStep } from '../repeats.ts'
 import { formText } from './form-texts.ts'
 import type { FormText } from './form-texts.ts'
-import type { Form, Punctuation } from './form.ts'
+import type { Form, MemberForm, Punctuation } from './form.ts'
 import { noCursor } from './leaf-cursors.ts'
 import type { Cursor, Place } from './leaf-cursors.ts'
 import { scalarPrinter } from './scalar-printers.ts'
@@ -65,17 +65,38 @@ interface Marks extends Readonly<Record<keyof Punctuation, FormText>> {
 /** A value without a column, which is always null. */
 const absent = (): Part => new Part(ways.scalar, [], { depth: 1, repetition: 0 })
 
+/** A scalar member with all that it was made of. Templates share it, since they often differ only in the order of their members. */
+interface SharedMember {
+  readonly part: Part
+  readonly key: string
+  readonly otherwise: string | undefined
+  readonly spelling: string
+  readonly marks: Marks
+}
+
+/** The last member that was made for each leaf. */
+const sharedMembers = new WeakMap<Cursor, SharedMember>()
+
+function isSame(shared: SharedMember, { key, otherwise }: MemberForm, spelling: string, { openText, commaText }: Marks): boolean {
+  const hasSameMarks = shared.marks.openText === openText && shared.marks.commaText === commaText
+  return hasSameMarks && shared.key === key && shared.otherwise === otherwise && shared.spelling === spelling
+}
+
+function asMember(part: Part, { key, otherwise }: MemberForm, { commaText }: Marks): Part {
+  part.key = checked(key ?? '')
+  part.lead = formText(commaText + part.key)
+  part.otherwise = otherwise === undefined ? null : textOf(otherwise ?? '')
+  return part
+}
+
 /** Makes the parts of one template. Throws TypeError if it is invalid. */
 export class PartMaker {
   object(form: Extract<Form, { members: unknown }>, place: Place): Part {
     const marks = marksOf(form, '{}', '')
     const cursors: Cursor[] = []
     const members: Part[] = []
-    for (const { key, column, form: inner, otherwise } of form.members.values()) {
-      const member = inner === undefined ? absent() : this.#part(inner, place.below(checked(column)))
-      member.key = checked(key ?? '')
-      member.lead = formText(marks.commaText + member.key)
-      member.otherwise = otherwise === undefined ? null : textOf(otherwise ?? '')
+    for (const stated of form.members.values()) {
+      const member = this.#member(stated, place, marks)
       members.push(member)
       for (const cursor of member.cursors) cursors.push(cursor)
     }
@@ -85,6 +106,23 @@ export class PartMaker {
     part.anchor = anchor
     part.marks = marks
     return part
+  }
+
+  #member(stated: MemberForm, object: Place, marks: Marks): Part {
+    const { key, column, form, otherwise } = stated
+    if (form === undefined) return asMember(absent(), stated, marks)
+    const place = object.below(checked(column))
+    const { cursor } = place
+    const isShared = cursor !== null && cursor.user !== this && 'spelling' in form && form.nanos === undefined
+    if (!isShared) return asMember(this.#part(form, place), stated, marks)
+    const { spelling } = form
+    let shared = sharedMembers.get(cursor)
+    if (shared !== undefined && isSame(shared, stated, spelling, marks)) this.#take(place)
+    else {
+      shared = { part: asMember(this.#part(form, place), stated, marks), key, otherwise, spelling, marks }
+      sharedMembers.set(cursor, shared)
+    }
+    return shared.part
   }
 
   #part(form: Form, place: Place): Part {

@@ -130,3 +130,33 @@ test('a string is printed as it is if its spelling allows that, and it is JSON o
   assert.deepEqual(printed('string', 'plain|json', values), expected)
   for (const spelling of ['json', '?j']) assert.deepEqual(printed('string', spelling, values), texts)
 })
+
+test('templates of the same columns do not affect each other', () => {
+  const columns = new TypedColumns()
+  const [a, b] = [columns.leaf('long', ['a']), columns.leaf('long', ['b'])]
+  const member = (column, more) => ({ key: `"${column}":`, column, form: { spelling: 'plain' }, ...more })
+  const [usualA, usualB] = [member('a'), member('b')]
+  const cases = [
+    [{ members: [usualA, usualB] }, '{"a":1,"b":2}'],
+    [{ members: [usualB, usualA] }, '{"b":2,"a":1}'],
+    [{ members: [usualA, usualB], open: '{ ' }, '{ "a":1,"b":2}'],
+    [{ members: [usualA, usualB], comma: ', ' }, '{"a":1, "b":2}'],
+    [{ members: [member('a', { key: '"a": ' }), member('B')] }, '{"a": 1,"B":2}'],
+    [{ members: [member('a', { form: { spelling: '"plain"' } }), usualB] }, '{"a":"1","b":2}'],
+    [{ members: [usualA, usualB] }, '{"a":1}'],
+    [{ members: [usualA, member('b', { otherwise: 'null' })] }, '{"a":1,"b":null}'],
+    // A column is printed only once.
+    [{ members: [usualA, usualA] }, '{"a":1}'],
+  ]
+  const rows = cases.flatMap(one => [cases[0], one])
+  for (const [row, [root, text]] of rows.entries()) {
+    a.setWords(row, 1, 0)
+    if (text.includes('2')) b.setWords(row, 2, 0)
+    // White space of its own makes each template a new one.
+    columns.setTemplate(row, columns.templateId(templateOf({ before: ' '.repeat(row), root })))
+  }
+  assert.deepEqual(
+    printedRows(columns, rows.length).map(String),
+    rows.map(([, text], row) => ' '.repeat(row) + text),
+  )
+})
