@@ -26,7 +26,7 @@ const SET = 0
 const DELETE = 1
 const APPEND = 2
 
-const subject = useBroker()
+const subject = useBroker(['--num-partitions', '4'])
 const small = useBroker(['--broker-partitions-max', '20', '--num-partitions', '4'])
 
 async function create(client: RawClient, topics: readonly { name?: string; partitions: number; configs?: Record<string, string> }[]) {

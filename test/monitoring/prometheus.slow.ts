@@ -48,6 +48,7 @@ test('each alert fires for its fault, and not for a moment of it or for a health
     bayou_certificate_expiry_timestamp_seconds: '2000000x40',
     bayou_store_silent_seconds: '0x40',
     bayou_cluster_coordinator: '1x40',
+    bayou_cluster_coordinator_slots: '64x40',
     bayou_quarantined_batches_total: '0x40',
     bayou_lane_retries_total: '0+1x40',
     bayou_lane_buffer_bytes: '50x40',
@@ -80,7 +81,7 @@ test('each alert fires for its fault, and not for a moment of it or for a health
     BayouNotReady: { bayou_ready: '0x40' },
     BayouNetworkCut: { bayou_cluster_cut_peers: '1x40' },
     BayouStateUnreadable: { bayou_unserved: '1x40' },
-    BayouNoCoordinator: { bayou_cluster_coordinator: '0x40' },
+    BayouNoCoordinator: { bayou_cluster_coordinator_slots: '0x40' },
     BayouQuarantine: { bayou_quarantined_batches_total: '0x5 1x35' },
     BayouStoreTrouble: { bayou_lane_retries_total: '0+10x40' },
     BayouProducersWait: { bayou_lane_buffer_bytes: '90x40' },
@@ -224,7 +225,9 @@ test('every panel has data, and an alert fires when the store of an idle broker 
 
   const client = await RawClient.connect(busy.address)
   t.after(() => client.close())
-  const created = await client.send(CreateTopics, 7, { topics: [{ name: 'orders', numPartitions: 1, replicationFactor: 1 }] })
+  // Only a topic with a retention has the series of BayouGroupNearRetention.
+  const configs = [{ name: 'retention.ms', value: '604800000' }]
+  const created = await client.send(CreateTopics, 7, { topics: [{ name: 'orders', numPartitions: 1, replicationFactor: 1, configs }] })
   const topic = { name: 'orders', id: created.topics[0]!.topicId }
   const useBroker = async (): Promise<void> => {
     await fetchOne(client, topic, await produceOk(client, topic, batchOf(['a', 'b'])))
