@@ -61,7 +61,7 @@ class Supervisor {
   }
 
   async #run(flags: readonly string[]): Promise<{ readonly code: number; readonly wasReady: boolean }> {
-    const child = fork(process.argv[1]!, [...process.argv.slice(2), ...flags])
+    const child = fork(process.argv[1]!, [...withoutFlags(process.argv.slice(2), flags), ...flags])
     let wasReady = false
     child.once('message', () => (wasReady = true))
     this.#children.add(child)
@@ -69,4 +69,10 @@ class Supervisor {
     this.#children.delete(child)
     return { code: code ?? exitCodes.failed, wasReady }
   }
+}
+
+/** Leaves out the flags that `replacing` has too, with their values, because a list that is given twice is refused. */
+function withoutFlags(args: readonly string[], replacing: readonly string[]): string[] {
+  const names = new Set(replacing.filter(text => text.startsWith('--')))
+  return args.filter((text, at) => !names.has(text.split('=')[0]!) && !names.has(args[at - 1] ?? ''))
 }

@@ -4,7 +4,7 @@ import { formatAddress } from './setting.ts'
 import type { Address } from './setting.ts'
 import type { Config } from './settings.ts'
 
-/** The flags that process `index`, counted from 0, gets after those of the command line. Port 0 stays, so each process finds a free one. */
+/** The flags that process `index`, counted from 0, gets in place of those of the command line. Port 0 stays, so each process finds a free one. */
 export function processFlags(config: Config, index: number): string[] {
   const offset = index * portStep(config)
   const moved = ({ host, port }: Address): string => formatAddress({ host, port: port === 0 ? 0 : port + offset })

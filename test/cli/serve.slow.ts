@@ -184,3 +184,11 @@ test('the brokers of --processes can take automatic ids, do not outlive their su
   assert.equal(killed.lines.filter(({ msg }) => msg === 'stopped').length, 2)
   assert.equal(await new ServeProcess(t, '--store', main, '--processes', '2').exit(), 1)
 })
+
+test('the brokers of --processes get their own ports if the listeners are flags', async t => {
+  const listeners = ['--listeners', 'PLAINTEXT://localhost:0', '--advertised-listeners=PLAINTEXT://localhost:19092']
+  const all = new ServeProcess(t, '--store', await directory(t), '--processes', '2', ...listeners)
+  await Promise.all([0, 1].map(id => all.line('ready', ({ nodeId }) => nodeId === id)))
+  all.child.kill('SIGTERM')
+  assert.equal(await all.exit(), 0)
+})
