@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
+import { rootCertificates } from 'node:tls'
 import { targetOf } from '../../src/cli/client/target.ts'
 import { bayou, fails, output } from './support.ts'
 
@@ -61,7 +62,17 @@ test('credentials go only to their own cluster', async t => {
     [{ context: 'ask' }, other, 'ask carol:asked'],
     [{ broker: 'given:1' }, { BAYOU_USER: 'dave', BAYOU_PASSWORD: 'secret3' }, 'given dave:secret3'],
     [{ broker: 'given:1', user: 'erin' }, { BAYOU_BROKER: 'other:1', BAYOU_PASSWORD: 'typed' }, 'given erin:typed'],
+    [{ context: 'ask' }, { ...env, BAYOU_BROKER: 'other:1', BAYOU_PASSWORD: 'typed' }, 'ask carol:asked'],
   ] as const
   for (const [options, environment, expected] of cases) assert.equal(await sent(options, environment), expected, JSON.stringify(options))
   await assert.rejects(sent({ context: 'prod', url: 'given:2' }, env), /--context cannot be used with/)
+})
+
+test('the variables of another cluster do not change whether a context uses TLS', async t => {
+  const env = { ...(await saved(t)), BAYOU_BROKER: 'other:1' }
+  const ca = join(env.HOME, 'ca.pem')
+  writeFileSync(ca, rootCertificates[0]!)
+  await output(env, ['context', 'save', 'safe', '--url', 'safe:2', '--tls-ca', ca, '--token', 'secret'])
+  assert.equal((await targetOf({ context: 'safe' }, { ...env, BAYOU_TLS: 'false' })).http!.url, 'https://safe:2')
+  assert.equal((await targetOf({ context: 'prod' }, { ...env, BAYOU_TLS_CA: ca })).http!.url, 'http://prod:2')
 })

@@ -32,7 +32,9 @@ export function connectionOf(options: TargetOptions, environment: Environment): 
     'tlsCert',
     'tlsKey',
   ] as const
-  const inherited = without(variables, ['context', ...addresses, ...(isOfOtherCluster ? credentials : [])])
+  // A context takes nothing from the variables of another cluster, which could turn its TLS off.
+  const foreign = hasAddress(chooser) ? credentials : names
+  const inherited = without(variables, ['context', ...addresses, ...(isOfOtherCluster ? foreign : [])])
   const namesOtherLogin = (flags.user ?? flags.token) !== undefined && (flags.user === undefined || flags.user !== cluster.user)
   const saved: Connection = hasAddress(chooser)
     ? { broker: chooser.broker, url: chooser.url }
