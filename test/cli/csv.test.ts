@@ -52,6 +52,7 @@ test('the ways in which spreadsheets save a table give the same records', async 
 test('all cells of a column decide its type, and no digit is lost', async () => {
   assert.equal(await column(['1', '12345678901234567890']), '"1" "12345678901234567890"')
   assert.equal(await column(['+4930123', '1']), '"+4930123" "1"')
+  assert.equal(await column(['+1.5551234560', '+49.301234560']), '"+1.5551234560" "+49.301234560"')
   assert.equal(await column(['TRUE', 'false']), 'true false')
   assert.equal(await column(['0.12345678901234567890', '-1E-05']), '0.12345678901234567890 -1E-05')
   assert.equal(await column(['.25', '-.5', '+1.5', '−2', '1e-120']), '0.25 -0.5 1.5 -2 1e-120')

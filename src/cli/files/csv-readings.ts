@@ -17,7 +17,7 @@ const MISSING: ReadonlySet<string> = new Set(['NA', 'N/A', 'n/a', '#N/A', String
 export const isMissing = (text: string): boolean => text.length <= 4 && MISSING.has(text)
 
 /** Ids and phone numbers, which would lose a zero or a plus, or be rounded by readers of JSON. */
-export const isId = (text: string): boolean => /^([0+]\d+|-?\d{16,})$/.test(text)
+export const isId = (text: string): boolean => /^([0+]\d+|\+[1-9]\d{0,2}\.\d{7,}|-?\d{16,})$/.test(text)
 
 export const numbers: Readonly<Record<DecimalMark, Reading>> = { '.': numberReading('.', ','), ',': numberReading(',', '.') }
 export const dates: Readonly<Record<DateOrder, Reading>> = { dmy: dateReading('dmy'), mdy: dateReading('mdy'), ymd: dateReading('ymd') }
@@ -34,7 +34,7 @@ function numberReading(mark: DecimalMark, thousands: DecimalMark): Reading {
     // Programs write an exponent with a sign, after a fraction, or like `1e3`. `12E3` is a code.
     if (fraction === undefined && (digits === undefined || sign === '+' || /\d\de\d|E\d/.test(text))) return null
     const json = `${sign === '' || sign === '+' ? '' : '-'}${digits?.replaceAll(/\D/g, '') ?? 0}${fraction === undefined ? '' : `.${fraction}`}`
-    return isId(json) ? null : json + exponent
+    return isId(text) || isId(json) ? null : json + exponent
   }
   return { type: 'number', jsonOf }
 }
