@@ -137,6 +137,20 @@ test('Ctrl-C commits what was printed', async () => {
   assert.equal(await output(env, 'consume stopped -g stopped -e'), '')
 })
 
+test('a command ends while most of a large topic is unread', { timeout: 120_000 }, async t => {
+  const env = ports.http()
+  const start = (line: string) => spawn(process.execPath, [join(root, 'bin/bayou.js'), ...line.split(' ')], { env, signal: t.signal })
+  await output(ports.kafka(), 'produce large', { input: `${'x'.repeat(2000)}\n`.repeat(3000) })
+  await output(env, 'topics create narrow -c max.message.bytes=1000')
+  assert.deepEqual(await once(start('copy large narrow'), 'exit'), [1, null])
+  // Nothing reads this output, so its write never ends.
+  const blocked = start('consume large -g blocked')
+  t.after(() => blocked.kill('SIGKILL'))
+  await once(blocked.stdout, 'readable')
+  blocked.kill('SIGINT')
+  assert.deepEqual(await once(blocked, 'exit'), [null, 'SIGINT'])
+})
+
 test('a group with members is refused before a record is read, and so is one that another client moves', async () => {
   const env = ports.kafka()
   await output(env, 'produce shared', { input: 'a\n' })

@@ -20,6 +20,8 @@ interface Place {
 }
 
 const stopSignals = ['SIGINT', 'SIGTERM'] as const
+/** How long an interrupted command may wait for its output, its target and its last commit. */
+const STOP_MS = 5000
 
 export class GroupProgress implements Disposable {
   readonly #api: Client
@@ -78,7 +80,11 @@ export class GroupProgress implements Disposable {
     this.#api[Symbol.dispose]()
   }
 
-  readonly #interrupt = (): void => this.#stop.abort()
+  /** Without its handler, the signal ends a process that is still blocked. */
+  readonly #interrupt = (name: NodeJS.Signals): void => {
+    this.#stop.abort()
+    setTimeout(() => process.off(name, this.#interrupt).kill(process.pid, name), STOP_MS).unref()
+  }
 
   /** After a failure `#committing` stays set, so nothing more is committed. */
   async #commitAll(): Promise<void> {
