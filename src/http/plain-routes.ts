@@ -17,13 +17,12 @@ import type { Caller } from './gate/caller.ts'
 import { plainDialect } from './gate/dialects.ts'
 import type { Reply, Route, Routes, Rule, Service } from './gate/route.ts'
 import type { HttpSource } from './http-source.ts'
+import { describedBy, withoutNames } from './metric-names.ts'
 import { versionRoutes } from './version-routes.ts'
 
 const probe: Rule = { admits: 'probes', exposes: 'nothing', acl: 'none' }
 /** The rule of the monitoring routes. The setting `http.api` does not turn them off, because they existed before it. */
 const monitoring: Rule = { admits: 'users', exposes: 'nothing', acl: 'each' }
-
-const namingLabel = /^\w+\{(?:.*,)?(?:topic|group|client)="/s
 
 export function plainService(all: readonly Route[]): Service {
   const hint = 'The console is at /, and /api/v1/openapi.json has the paths of the API.'
@@ -72,26 +71,20 @@ export function statusRoutes(source: HttpSource, registry: Registry, config: Con
   ]
 }
 
-/** With `http.auth` = auto, everybody gets the metrics, but only those who could learn names on the Kafka port get the series with names. */
+/** With `http.auth` = auto, everybody gets the metrics, but only with the names that they could learn on the Kafka port. */
 function metricsRoute(registry: Registry, config: Config): Route {
   const [isPublic, isAuto, isClosed] = [config['http.metrics.public'], config['http.auth'] === 'auto', isHttpClosed(config)]
-  const mayDescribe = (caller: Caller): boolean =>
-    config['authorizer.class.name'] === '' || (caller.hasAcls && caller.may(onCluster('DESCRIBE')))
+  const shownTo = (caller: Caller, text: string): string => {
+    if (isPublic || !isAuto || (!isClosed && config['authorizer.class.name'] === '')) return text
+    return !isClosed && caller.hasAcls && caller.may(onCluster('DESCRIBE')) ? describedBy(caller, text) : withoutNames(text)
+  }
   return {
     key: 'GET /metrics',
     rule: isPublic || isAuto ? { admits: 'everybody', exposes: 'nothing', acl: 'none' } : { ...monitoring, acl: () => toMonitor() },
     async answer({ caller }) {
-      const text = await registry.metrics()
-      const showsNames = isPublic || !isAuto || (!isClosed && mayDescribe(caller))
-      return { ...ok(showsNames ? text : withoutNames(text)), headers: { 'content-type': registry.contentType } }
+      return { ...ok(shownTo(caller, await registry.metrics())), headers: { 'content-type': registry.contentType } }
     },
   }
-}
-
-/** Leaves out the series of topics, groups and clients, and the address of the backups. Only a line feed ends a line of Prometheus text. */
-function withoutNames(text: string): string {
-  const lines = text.split('\n').filter(line => !namingLabel.test(line))
-  return lines.map(line => line.replace(/\{target=".*"\}/s, '{target=""}')).join('\n')
 }
 
 function ok(body: object | string): Reply {

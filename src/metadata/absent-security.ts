@@ -3,21 +3,32 @@ import type { IncarnationRecord } from '../../storage/journal/cluster-state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import { authenticates, listenersOf } from '../config/listeners.ts'
 import type { ConfigProblem, LoadedConfig } from '../config/load.ts'
+import { overridesOf } from '../config/security-settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import { countOfAcls } from './acl-store.ts'
+
+type Host = IncarnationRecord['host']
 
 interface Protection {
   readonly setting: SettingName
   readonly isInForce: (config: Config) => boolean
   /** Whether the absence of the setting opens something. Default: whenever it is not in force. */
-  readonly isLacking?: (config: Config) => boolean
+  readonly isLacking?: (config: Config, last: Host) => boolean
   readonly loss: string
   /** The value that turns it off on purpose. */
   readonly off: string
 }
 
-const hasSslListener = (config: Config, requiresCertificates: boolean): boolean =>
-  listenersOf(config).some(listener => listener.protocol === 'SSL' && authenticates(listener, config) === requiresCertificates)
+const sslListeners = (config: Config, requiresCertificates: boolean): string[] =>
+  listenersOf(config)
+    .filter(listener => listener.protocol === 'SSL' && authenticates(listener, config) === requiresCertificates)
+    .map(({ name }) => name)
+
+/** Whether a listener needs no certificate only for lack of a setting, and either needed one at the last start, or none needs one now. */
+function lacksCertificates(config: Config, last: Host): boolean {
+  const open = sslListeners(config, false).filter(name => !('ssl.client.auth' in overridesOf(config['listener.name'], name)))
+  return open.some(name => last['certified']?.split(',').includes(name) === true || sslListeners(config, true).length === 0)
+}
 
 const protections: readonly Protection[] = [
   {
@@ -28,8 +39,8 @@ const protections: readonly Protection[] = [
   },
   {
     setting: 'ssl.client.auth',
-    isInForce: config => hasSslListener(config, true),
-    isLacking: config => !hasSslListener(config, true) && hasSslListener(config, false),
+    isInForce: config => sslListeners(config, true).length > 0,
+    isLacking: lacksCertificates,
     loss: 'clients needed a certificate at the last start of this cluster, and would no longer need one',
     off: 'none',
   },
@@ -41,10 +52,11 @@ const protections: readonly Protection[] = [
   },
 ]
 
-/** A field for the `host` of this broker's incarnation, which names the settings that protect it. */
-export function securityMark(config: Config): IncarnationRecord['host'] {
+/** Fields for the `host` of this broker's incarnation: the settings that protect it, and the listeners that require certificates. */
+export function securityMark(config: Config): Host {
   const secured = protections.flatMap(({ setting, isInForce }) => (isInForce(config) ? [setting] : []))
-  return secured.length === 0 ? {} : { secured: secured.join(',') }
+  const certified = sslListeners(config, true)
+  return { ...(secured.length > 0 && { secured: secured.join(',') }), ...(certified.length > 0 && { certified: certified.join(',') }) }
 }
 
 /** `state` is from before this broker has joined. */
@@ -56,7 +68,7 @@ export function absentSecurity(state: JournalState, { config, origins }: Pick<Lo
   if (countOfAcls(state) > 0) had.add('authorizer.class.name')
   return protections
     .filter(({ setting }) => had.has(setting) && (origins[setting] ?? 'default') === 'default')
-    .filter(({ isInForce, isLacking }) => isLacking?.(config) ?? !isInForce(config))
+    .filter(({ isInForce, isLacking }) => isLacking?.(config, last?.host ?? {}) ?? !isInForce(config))
     .map(({ setting, loss, off }) => ({
       setting,
       message: `${setting} is not set, but ${loss}. Set it again, or set it to ${off} if that is intended`,

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { Gauge, Registry } from 'prom-client'
+import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { runCli } from '../../src/cli/program.ts'
 import { isHttpClosed } from '../../src/config/http-access.ts'
 import { loadConfig } from '../../src/config/load.ts'
@@ -12,6 +13,7 @@ import { statusRoutes } from '../../src/http/plain-routes.ts'
 import { absentSecurity, securityMark } from '../../src/metadata/absent-security.ts'
 import { batchOf, createTopic, produceOk } from '../api/support.ts'
 import { newFolder } from '../declarations/support.ts'
+import { eventually } from '../support/broker.ts'
 import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { PASSWORD, createAcls, logIn } from './support.ts'
@@ -61,6 +63,14 @@ test('what the last start had decides, also if it was an earlier release', () =>
   for (const flags of [{ '--ssl-client-auth': 'none' }, { '--listener-name': '{"ssl.ssl.client.auth":"required"}' }])
     assert.deepEqual(absent(mutual, { ...tls, ...flags }), [])
   assert.deepEqual(absent(mutual, { '--listeners': 'SASL_SSL://h:1' }), [])
+  const both = { '--listeners': 'A://h:1,B://h:2', '--listener-security-protocol-map': 'A:SSL,B:SSL' }
+  const onlyA = { ...both, '--listener-name': '{"a.ssl.client.auth":"required"}' }
+  const after = (flags: Record<string, string>) => ({ host: securityMark(load(flags).config) })
+  const twice = after({ ...onlyA, '--ssl-client-auth': 'required' })
+  assert.deepEqual(absent(twice, onlyA), ['ssl.client.auth'])
+  assert.deepEqual(absent(twice, { ...onlyA, '--ssl-client-auth': 'none' }), [])
+  assert.deepEqual(absent(twice, { ...both, '--listener-name': '{"a.ssl.client.auth":"required","b.ssl.client.auth":"none"}' }), [])
+  assert.deepEqual(absent(after(onlyA), onlyA), [])
   assert.deepEqual(absent({ host: { secured: 'authorizer.class.name' } }, {}), ['authorizer.class.name'])
   assert.deepEqual(absent({ endpoints: [{ name: 'SASL_SSL' }] }, {}), ['listeners'])
   assert.deepEqual(absent({ endpoints: [{ name: 'PLAINTEXT' }] }, {}), [])
@@ -119,6 +129,30 @@ test('without http.auth, the port shows names only to clients that could learn t
   assert.deepEqual(await pathsWithNames(t, beside), [])
   for (const args of [[], [...sasl, '--http-auth=none'], [authorizer, '--super-users=User:ANONYMOUS']])
     assert.deepEqual((await pathsWithNames(t, args)).slice(0, 3), ['/metrics', '/v1/topics', '/api/v1/topics'], args.join())
+})
+
+test('without http.auth, the right to describe the cluster shows no denied topic or group', async t => {
+  const denials = ['TOPIC:LITERAL:layoffs', 'GROUP:LITERAL:hr"', `GROUP:LITERAL:hr${'x'.repeat(300)}`]
+  const broker = await startEmbeddedBroker({ store: 'memory:', args: [authorizer, '--allow-everyone-if-no-acl-found=true'] })
+  t.after(() => broker.stop())
+  const client = await RawClient.connect(broker.address)
+  t.after(() => client.close())
+  const names = ['layoffs', 'orders']
+  for (const name of names) await produceOk(client, await createTopic(client, { name }), batchOf(['a']))
+  const topics = names.map(name => ({ name, partitions: [{ partitionIndex: 0, committedOffset: 0 }] }))
+  for (const groupId of ['shop', 'hr"', `hr${'x'.repeat(300)}`])
+    await eventually('a commit', async () => {
+      const committed = await client.send(OffsetCommit, 8, { groupId, topics })
+      return committed.topics[0]!.partitions[0]!.errorCode === 0
+    })
+  await createAcls(
+    client,
+    denials.map(resource => `${resource} DENY ALL * User:ANONYMOUS`),
+  )
+  const textOf = async (path: string): Promise<string> => await (await fetch(broker.http + path)).text()
+  await eventually('the lag', async () => (await textOf('/metrics')).includes('lag_records{group="shop",topic="orders"} 1'))
+  for (const path of ['/metrics', '/v1/topics', '/api/v1/overview', '/api/v1/groups'])
+    assert.deepEqual((await textOf(path)).match(/.*(layoffs|"hr).*/g), null, path)
 })
 
 test('metrics without names hide every group, and keep the series on which the alerts of backups and links rely', async () => {

@@ -19,7 +19,7 @@ export const CLIENT_ID = 'bayou-http'
 /** An operation on a resource. */
 export interface Need {
   readonly operation: Operation
-  readonly type: 'CLUSTER' | 'TOPIC' | 'TRANSACTIONAL_ID'
+  readonly type: 'CLUSTER' | 'TOPIC' | 'GROUP' | 'TRANSACTIONAL_ID'
   /** Undefined for the cluster. */
   readonly name?: string | undefined
   /** Another resource of the type. An ACL that denies the operation on it counts too, but one that allows it does not. */
