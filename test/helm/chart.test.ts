@@ -311,6 +311,8 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     const clientAuth = (value: string): string =>
       `--set-json=config=${JSON.stringify({ 'listener.name': { 'external.ssl.client.auth': value } })}`
     await assert.rejects(render(null, external, mutual, clientAuth('none')), /loadBalancerSourceRanges/)
+    const nested = { 'listener.name': { external: { 'max.connections': 9, 'ssl.client.auth': 'none' } } }
+    await assert.rejects(render(null, external, mutual, `--set-json=config=${JSON.stringify(nested)}`), /loadBalancerSourceRanges/)
     await render(null, external, 'listeners.kafka.protocol=SSL,tls.existingSecret=certificate', clientAuth('required'))
     for (const secured of [mutual, 'authorization.enabled=true', map('PLAINTEXT:SASL_PLAINTEXT')]) {
       await assert.rejects(render(null, 'minio.enabled=true', secured), /store\.credentials/)

@@ -5,7 +5,9 @@
 {{- $map := include "bayou.setting" (list $context "listener.security.protocol.map") -}}
 {{- $entry := regexFind (printf `(^|[\s,])%s:\w+` $name) $map -}}
 {{- $protocol := splitList ":" $entry | last | default (lower $context.Values.listeners.kafka.protocol) -}}
-{{- $override := include "bayou.setting" (list $context "listener.name") | regexFind (printf `\b%s\.ssl\.client\.auth\W+\w+` $name) | regexFind `\w+$` -}}
+{{- /* In YAML, each dot of a name can also be a nested map. */ -}}
+{{- $key := printf "%s.ssl.client.auth" $name | replace "." `(\.|:map\[([^\]]*\s)?)` -}}
+{{- $override := include "bayou.setting" (list $context "listener.name") | regexFind (printf `\b%s\W+\w+` $key) | regexFind `\w+$` -}}
 {{- $clientAuth := $override | default (include "bayou.setting" (list $context "ssl.client.auth")) | default (ternary "required" "none" (not (empty $context.Values.tls.clientCertificates))) -}}
 {{- if or (hasPrefix "sasl" $protocol) (and (eq $protocol "ssl") (eq $clientAuth "required")) }}true{{ end -}}
 {{- end -}}
