@@ -7,6 +7,7 @@ import { firstDefaults } from '../../storage/journal/first-defaults.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
+import { retentionSettings } from '../../storage/journal/retention-settings.ts'
 import type { ShardFacts } from '../../storage/shard/shard-services.ts'
 import type { TopicId } from '../../storage/types.ts'
 import { defaultConfig } from '../config/settings.ts'
@@ -21,7 +22,7 @@ type Configs = Readonly<Record<string, string>>
 /** The configs that a setting supplies, and whose change rebuilds the columns of a table. */
 const formats = ['bayou.value.format', 'bayou.key.format', 'bayou.value.columns.max']
 /** The configs that a setting supplies, and whose change can delete records. */
-export const retentionConfigs = ['retention.ms', 'retention.bytes', 'cleanup.policy', 'min.compaction.lag.ms', 'delete.retention.ms']
+export const retentionConfigs = Object.keys(retentionSettings)
 
 const usual = defaultConfig()
 const remembered = [...formats, ...retentionConfigs].map(name => {
@@ -115,6 +116,11 @@ export function inheritedAfter(topic: TopicRecord, own: Configs, config: Config)
 /** What a topic would inherit if this broker led it. Its record lacks that for as long as a broker of 0.10.0 leads it. */
 export function inheritedHere({ inherited }: TopicRecord, config: Config, origins: Origins): Configs {
   return { ...firstDefaults, ...inherited, ...givenConfigs(config, origins) }
+}
+
+/** Returns the record with the retention that is in force, also if it does not state that yet. */
+export function withRetention<T extends TopicRecord>(topic: T, { config, configOrigins }: { config: Config; configOrigins: Origins }): T {
+  return inherits(topic) ? { ...topic, inherited: { ...inheritedHere(topic, config, configOrigins), ...topic.inherited } } : topic
 }
 
 /** The settings that a broker was given, by the names of their configs. */

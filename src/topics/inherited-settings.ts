@@ -3,7 +3,7 @@
  * disagree: a topic then changes its behavior with each move (ADR 166).
  */
 import { isDeepStrictEqual } from 'node:util'
-import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import { lastHost, liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { ClusterState, IncarnationRecord } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { firstDefaults } from '../../storage/journal/first-defaults.ts'
@@ -85,7 +85,7 @@ export function watchDisagreements(journal: Pick<Journal, 'state' | 'watch'>, lo
  * after an upgrade from 0.10.0. `state` is from before this broker has joined.
  */
 export function absentRetention(state: JournalState, config: Config, origins: Origins): ConfigProblem[] {
-  const before = [...state.incarnations.values()].findLast(({ host }) => host['backup'] === undefined)?.host
+  const before = lastHost(state)
   if (before === undefined || !namesSettings(before)) return []
   const given = givenConfigs(config, origins)
   return retentionConfigs.flatMap(name => {

@@ -86,6 +86,11 @@ export function liveIncarnations(state: ClusterState): IncarnationRecord[] {
   return [...state.incarnations.values()].filter(({ incarnation }) => isLive(state, incarnation))
 }
 
+/** The `host` of the broker that started last. A restore is no broker. */
+export function lastHost({ incarnations }: ClusterState): IncarnationRecord['host'] | undefined {
+  return [...incarnations.values()].findLast(({ host }) => host['backup'] === undefined)?.host
+}
+
 export function skipsOf({ incarnations }: ClusterState, lane: LaneId): readonly SeqRange[] {
   return incarnations.get(lane.incarnation)?.skips ?? []
 }

@@ -1,10 +1,14 @@
 /** Tables that the previous release has typed by a setting keep their columns without it. */
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { test } from 'node:test'
+import { promisify } from 'node:util'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { lastRelease, programOf } from './releases.ts'
+
+const run = promisify(execFile)
 
 test(`a table that ${lastRelease.name} has typed keeps its columns without the setting, and a rollback works`, async t => {
   const store = await freshStore()
@@ -49,7 +53,7 @@ test(`a table that ${lastRelease.name} has typed keeps its columns without the s
   assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
 })
 
-test(`a declaration knows the seven days of a topic that ${lastRelease.name} leads`, async t => {
+test(`declarations and the console know the seven days of a topic that ${lastRelease.name} leads`, async t => {
   const store = await freshStore()
   const brokers: TestBroker[] = []
   t.after(async () => {
@@ -70,4 +74,30 @@ test(`a declaration knows the seven days of a topic that ${lastRelease.name} lea
     JSON.stringify(await fresh.call('POST /declarations', { text: JSON.stringify({ topics: [{ name, configs }] }), dryRun: true }))
   assert.match(await apply('accounts', { 'cleanup.policy': 'compact,delete' }), /retention\.ms would delete records/)
   assert.doesNotMatch(await apply('events', { 'retention.ms': String(30 * 86_400_000) }), /would delete records/)
+  const [summary] = (await fresh.call('POST /topic-summaries', { topics: ['events'] })).topics
+  assert.equal(summary!.retention!.ms, 7 * 86_400_000)
+})
+
+test(`a restored backup of ${lastRelease.name} keeps the retention that the settings of its cluster gave`, async t => {
+  const [store, target, restored] = [await freshStore(), await freshStore(), await freshStore()]
+  const brokers: TestBroker[] = []
+  t.after(async () => {
+    await Promise.all(brokers.map(broker => broker.kill()))
+    await Promise.all([store, target, restored].map(removeStore))
+  })
+  const args = ['--log-retention-ms=-1', '--log-cleanup-policy=compact,delete']
+  brokers.push(await startTestBroker({ store, program: programOf(lastRelease), args }))
+  const old = httpClient({ url: brokers[0]!.http })
+  await old.call('POST /topics', { name: 'events', partitions: 1 })
+  await old.call('POST /topics', { name: 'clicks', partitions: 1, configs: { 'retention.ms': '86400000' } })
+  await brokers[0]!.stop()
+  await run(process.execPath, [programOf(lastRelease), 'backup', 'create', target, '--store', store])
+  await run(process.execPath, ['bin/bayou.js', 'backup', 'restore', target, '--store', restored])
+
+  brokers.push(await startTestBroker({ store: restored }))
+  const { topics } = await httpClient({ url: brokers[1]!.http }).call('POST /topic-summaries', { topics: ['events', 'clicks'] })
+  assert.deepEqual(Object.fromEntries(topics.map(({ name, retention }) => [name, retention])), {
+    events: { ms: null, bytes: null, isCompacted: true },
+    clicks: { ms: 86_400_000, bytes: null, isCompacted: true },
+  })
 })

@@ -11,6 +11,11 @@ function topicWith(configs: Record<string, string>): TopicRecord {
   return { id: 'id', name: 'orders', partitions: 1, configs, location: 'topics/orders', createdMs: 0, internal: false }
 }
 
+function stateWith(topic: TopicRecord, ...hosts: object[]): JournalState {
+  const incarnations = new Map(hosts.map((host, at) => [at, { host }]))
+  return { topics: new Map([['id', topic]]), softDeletedTopics: new Map(), incarnations } as unknown as JournalState
+}
+
 test('rows wait for their upsert until their file is a day old', () => {
   const files = [
     { first: 0, last: 9, modifiedMs: 0 },
@@ -26,14 +31,22 @@ test('rows wait for their upsert until their file is a day old', () => {
 
 test('a restore that keeps records also keeps the history of a table, whatever the cleanup policy', () => {
   const restored = (configs: Record<string, string>) => {
-    const state = { topics: new Map([['id', topicWith(configs)]]), softDeletedTopics: new Map() } as unknown as JournalState
-    return restoredState(state, day, true).topics.get('id')!.configs
+    return restoredState(stateWith(topicWith(configs)), day, true).topics.get('id')!.configs
   }
   const unlimited = { 'retention.ms': '-1', 'retention.bytes': '-1' }
   assert.deepEqual(restored({}), unlimited)
   assert.deepEqual(restored({ 'bayou.table.retention.ms': '5' }), { ...unlimited, 'bayou.table.retention.ms': '-1' })
   const compact = { 'cleanup.policy': 'compact' }
   assert.deepEqual(restored({ ...compact, 'bayou.table.retention.ms': '5' }), { ...compact, 'bayou.table.retention.ms': '-1' })
+})
+
+test('a restore gives a topic that states no retention that of the last start', () => {
+  const hosts = [{ 'log.retention.ms': '5' }, { 'log.retention.ms': '-1', 'log.cleanup.policy': 'compact' }, { backup: 'earlier' }]
+  const inherited = (topic: TopicRecord) => restoredState(stateWith(topic, ...hosts), day, false).topics.get('id')!.inherited
+  assert.deepEqual(inherited(topicWith({})), { 'retention.ms': '-1', 'cleanup.policy': 'compact' })
+  assert.deepEqual(inherited(topicWith({ 'retention.ms': '9' })), { 'cleanup.policy': 'compact' })
+  assert.deepEqual(inherited({ ...topicWith({}), inherited: { 'retention.ms': '9' } }), { 'retention.ms': '9' })
+  assert.equal(inherited({ ...topicWith({}), internal: true }), undefined)
 })
 
 test('a restore warns of the retention of a topic, and of that of its table', () => {

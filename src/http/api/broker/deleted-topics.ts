@@ -6,6 +6,7 @@ import { isAttached } from '../../../../storage/journal/locations.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { shortestLifeMs } from '../../../../storage/retention-rule.ts'
 import { failure } from '../../../calls/calls.ts'
+import { withRetention } from '../../../topics/inherited-configs.ts'
 import { configsOf } from '../../../topics/topic-configs.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
@@ -78,7 +79,8 @@ function mirrorWarnings(softDeleted: SoftDeletedTopic, name: string): string[] {
  * because a deleted topic does not grow.
  */
 function retentionWarnings(softDeleted: SoftDeletedTopic, { clock, parts }: BrokerContext): string[] {
-  const lifeMs = isAttached(softDeleted) ? Infinity : shortestLifeMs(logConfigOf(configsOf(softDeleted), parts.broker.config))
+  const configs = configsOf(withRetention(softDeleted, parts.broker))
+  const lifeMs = isAttached(softDeleted) ? Infinity : shortestLifeMs(logConfigOf(configs, parts.broker.config))
   const expiredBeforeMs = clock.now() - lifeMs
   if (expiredBeforeMs < softDeleted.createdMs) return []
   const before = new Date(expiredBeforeMs).toISOString()

@@ -5,6 +5,7 @@ import { isMirror } from '../../../../storage/journal/links.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { shardCount } from '../../../../storage/journal/shards.ts'
 import { inChunks } from '../../../calls/calls.ts'
+import { withRetention } from '../../../topics/inherited-configs.ts'
 import { configsOf, effectiveTopicConfig, topicConfigDefinition } from '../../../topics/topic-configs.ts'
 import type { Config } from '../../../config/settings.ts'
 import { onTopic } from '../../gate/caller.ts'
@@ -36,7 +37,9 @@ export async function summarizeTopics({ topics: names }: Checked<Key>, context: 
     const bytes = sizes.length === shardCount(topic) ? sizes.reduce((sum, shard) => sum + shard.bytes, 0) : null
     const rows = bytes === null ? null : sumOrNull(sizes.map(shard => shard.rows ?? null))
     const records = Math.min(end - start, rows ?? Infinity)
-    const retention = caller.may(onTopic('DESCRIBE_CONFIGS', name)) ? retentionOf(topic, parts.broker.config) : null
+    const retention = caller.may(onTopic('DESCRIBE_CONFIGS', name))
+      ? retentionOf(withRetention(topic, parts.broker), parts.broker.config)
+      : null
     const growthBytesPerDay = bytes === null || retention === null ? null : sumOrNull(sizes.map(shard => shard.growth ?? null))
     const endOffsets = partitions === topic.partitions ? end : null
     return [{ name, kind: kindOf(topic), records, endOffsets, bytes, growthBytesPerDay, retention }]

@@ -14,6 +14,7 @@ import { messageLayout } from '../../../../storage/values/layout/layout.ts'
 import type { Layout } from '../../../../storage/values/layout/layout.ts'
 import { ValueSchema } from '../../../../storage/values/schema-growth.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
+import { withRetention } from '../../../topics/inherited-configs.ts'
 import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { SCHEMA_COLUMNS_MAX } from '../../../sql/derive/calls.ts'
@@ -71,7 +72,7 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const paths = new Map<TopicRecord['id'], { topic: TopicRecord; paths: (readonly string[])[] }>()
   const { references, namedValues } = await job.inspect(sql)
   for (const { path } of references) {
-    const topic = await sourceAt(path, context)
+    const topic = withRetention(await sourceAt(path, context), context.parts.broker)
     paths.set(topic.id, { topic, paths: [...(paths.get(topic.id)?.paths ?? []), path] })
     if (paths.size > SOURCES_MAX) throw new SqlError('invalid', `a derived topic has at most ${SOURCES_MAX} sources`)
   }
