@@ -21,6 +21,8 @@ import { LogBounds } from '../share/log-bounds.ts'
 import type { Bounds } from '../share/log-bounds.ts'
 import { remoteLeaderOf } from '../share/topic-leaders.ts'
 import type { ShareCluster } from '../share/topic-leaders.ts'
+import type { Origins } from '../topics/describe-configs.ts'
+import { withRetention } from '../topics/inherited-configs.ts'
 import { logConfigOfTopic } from '../topics/topic-log-config.ts'
 import { STALL_MS, causeOf } from './cause.ts'
 import type { Cause } from './cause.ts'
@@ -36,6 +38,7 @@ const QUESTIONS_PER_REQUEST = 400
 
 export interface LagSources extends ShareCluster {
   readonly config: Config
+  readonly configOrigins: Origins
   readonly log: Pick<Logger, 'error'>
   readonly engine: Pick<StorageEngine, 'isReadOnly'>
   readonly groups: GroupCoordinator
@@ -223,14 +226,15 @@ function figuresOf(
   retentionMs: number,
   nowMs: number,
 ): Omit<Lag, 'group' | 'topic' | 'members' | 'activeMs' | 'isActive' | 'uncommitted' | 'cause'> {
-  const oldestMs = (some: readonly Position[]): number => some.reduce((most, one) => Math.max(most, one.ageMs(nowMs) ?? 0), 0)
-  const ageMs = oldestMs(positions)
+  const ageMs = positions.reduce((most, one) => Math.max(most, one.ageMs(nowMs) ?? 0), 0)
+  const committed = positions.filter(({ seen }) => seen.offset !== null)
+  const retainedMs = committed.reduce((most, one) => Math.max(most, (one.ageMs(nowMs) ?? 0) - one.lateMs), 0)
   const isKnown = ageMs > 0 || positions.every(one => one.ageMs(nowMs) !== null)
   return {
     records: positions.reduce((sum, { seen }) => sum + seen.records, 0),
     seconds: isKnown ? ageMs / 1000 : null,
     unmeasured: positions.filter(one => one.searchFrom !== null || one.ageMs(nowMs) === null).length,
-    retentionRatio: isKnown && retentionMs > 0 ? oldestMs(positions.filter(({ seen }) => seen.offset !== null)) / retentionMs : null,
+    retentionRatio: isKnown && retentionMs > 0 ? retainedMs / retentionMs : null,
     deletedUnread: positions.reduce((sum, one) => sum + one.deletedUnread, 0),
   }
 }
@@ -242,7 +246,7 @@ async function topicsOf(sources: LagSources, timeSlice: TimeSlice): Promise<Map<
   for (const { topicId: id } of progressOf(sources)) {
     const topic = topics.has(id) ? null : sources.topics.byId(id)
     if (topic !== null) {
-      const { retention, isMirror = false } = logConfigOfTopic(topic, sources.config)
+      const { retention, isMirror = false } = logConfigOfTopic(withRetention(topic, sources), sources.config)
       const bounds = isMirror || isAttached(topic) ? current : inMemory
       topics.set(id, {
         id,

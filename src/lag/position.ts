@@ -26,6 +26,8 @@ export class Position {
   searchedMs = 0
   /** The offsets that the log start has passed before the group did. */
   deletedUnread = 0
+  /** By how much the age of the next record exceeds the age that retention counts. */
+  lateMs = 0
   #countedTo = 0
   #wasAssigned = false
   #hasReturned = false
@@ -92,7 +94,7 @@ export class Position {
     return this.#openOffset === this.nextOffset
   }
 
-  learn({ openOffset, next }: Answer, nowMs: number): void {
+  learn({ openOffset, next, lateMs = 0 }: Answer, nowMs: number): void {
     if (this.isAtOpenTransaction && openOffset !== this.#openOffset) this.#excusedMs = nowMs
     // The next record may have been aborted, and some clients commit nothing until a later one arrives.
     if (openOffset !== this.#openOffset && this.nextOffset >= (this.#openOffset ?? Infinity)) this.#next = null
@@ -101,6 +103,7 @@ export class Position {
     if (next === 'none') this.#emptyTo = this.seen.highWatermark
     if (typeof next !== 'object') return
     this.#next = { offset: next.offset, timestampMs: Math.min(nowMs, next.timestampMs) }
+    this.lateMs = lateMs
     this.#lastAgeMs = this.ageMs(nowMs)
   }
 

@@ -11,8 +11,8 @@ import { unanswered } from '../peers/peer-connection.ts'
 const TIMEOUT_MS = 10_000
 
 export function openLags(broker: Broker): { groupLags: GroupLags; recordTimes: RecordTimes } {
-  const { env, log, topics, leaders, peers, metrics } = broker
-  const recordTimes = new RecordTimes({ clock: env.clock, log, topics, brokerCount: () => leaders.brokers().length })
+  const { env, log, topics, engine, leaders, peers, metrics } = broker
+  const recordTimes = new RecordTimes({ clock: env.clock, log, topics, engine, brokerCount: () => leaders.brokers().length })
   const groupLags = new GroupLags(broker, async (leader, questions) => {
     if (leader === null) {
       const answers = await withTimeout(env.clock, TIMEOUT_MS, recordTimes.answer(questions))

@@ -97,7 +97,8 @@ test('lag has an age and a cause', async t => {
   await t.test('each cause fires its alert, and no other', { skip }, async () => {
     const folder = mkdtempSync(join(tmpdir(), 'bayou-lag-'))
     t.after(() => rmSync(folder, { recursive: true }))
-    const alerts = { HasNoMember: 'gone', NearRetention: 'gone', Stuck: 'stuck', WaitsForCommits: 'slow', WaitsForTransaction: 'blocked' }
+    // The records of `gone` have just arrived, so they are not near their retention.
+    const alerts = { HasNoMember: 'gone', Stuck: 'stuck', WaitsForCommits: 'slow', WaitsForTransaction: 'blocked' }
     const firing = Object.entries(alerts).map(([name, group]) => ({ labels: `{alertname="BayouGroup${name}",group="${group}"}`, value: 1 }))
     // All groups have been active for an hour before.
     const input = Array.from(series, ([name, value]) => ({

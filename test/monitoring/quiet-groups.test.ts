@@ -189,3 +189,13 @@ test('the figures of bayou cluster agree with its rows', async () => {
   const lineOf = (all: string | undefined): string => `${Number(all) - 1} \\(${all} with internal topics\\)`
   assert.match(out, new RegExp(`^Topics +${lineOf(topics)}\\nPartitions +${lineOf(partitions)}$`, 'm'))
 })
+
+test('loaded history nears its retention by its arrival, not by its timestamps', async () => {
+  await cluster.createTopic('history', broker, 1, { 'retention.ms': `${7 * DAY_MS}` })
+  await write('history', 300 * DAY_MS)
+  await commit('loader', 'history', 0)
+  const first = await shown('loader', 'history')
+  assert.deepEqual([Math.round(Number(first.seconds) / 86_400), Number(first.ratio) < 0.01], [300, true])
+  aheadMs += 6 * DAY_MS
+  assert.equal(Number((await shown('loader', 'history')).ratio).toFixed(2), '0.86')
+})
