@@ -1,5 +1,7 @@
 /** Finds security that a cluster had, and that a start would turn off only because a setting is absent. */
 import type { IncarnationRecord } from '../../storage/journal/cluster-state.ts'
+import { lastSecurity, securityFields } from '../../storage/journal/last-security.ts'
+import type { LastSecurity } from '../../storage/journal/last-security.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import { authenticates, listenersOf } from '../config/listeners.ts'
 import type { ConfigProblem, LoadedConfig } from '../config/load.ts'
@@ -7,13 +9,11 @@ import { overridesOf } from '../config/security-settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import { countOfAcls } from './acl-store.ts'
 
-type Host = IncarnationRecord['host']
-
 interface Protection {
   readonly setting: SettingName
   readonly isInForce: (config: Config) => boolean
   /** Whether the absence of the setting opens something. Default: whenever it is not in force. */
-  readonly isLacking?: (config: Config, last: Host) => boolean
+  readonly isLacking?: (config: Config, last: LastSecurity) => boolean
   readonly loss: string
   /** The value that turns it off on purpose. */
   readonly off: string
@@ -24,10 +24,10 @@ const sslListeners = (config: Config, requiresCertificates: boolean): string[] =
     .filter(listener => listener.protocol === 'SSL' && authenticates(listener, config) === requiresCertificates)
     .map(({ name }) => name)
 
-/** Whether a listener needs no certificate only for lack of a setting, and either needed one at the last start, or none needs one now. */
-function lacksCertificates(config: Config, last: Host): boolean {
+/** Whether a listener needs no certificate only for lack of a setting, and either needed one at the last start, or replaces all that did. */
+function lacksCertificates(config: Config, { certified, listeners }: LastSecurity): boolean {
   const open = sslListeners(config, false).filter(name => !('ssl.client.auth' in overridesOf(config['listener.name'], name)))
-  return open.some(name => last['certified']?.split(',').includes(name) === true || sslListeners(config, true).length === 0)
+  return open.some(name => certified.includes(name) || (!listeners.includes(name) && sslListeners(config, true).length === 0))
 }
 
 const protections: readonly Protection[] = [
@@ -53,22 +53,19 @@ const protections: readonly Protection[] = [
 ]
 
 /** Fields for the `host` of this broker's incarnation: the settings that protect it, and the listeners that require certificates. */
-export function securityMark(config: Config): Host {
+export function securityMark(config: Config): IncarnationRecord['host'] {
   const secured = protections.flatMap(({ setting, isInForce }) => (isInForce(config) ? [setting] : []))
-  const certified = sslListeners(config, true)
-  return { ...(secured.length > 0 && { secured: secured.join(',') }), ...(certified.length > 0 && { certified: certified.join(',') }) }
+  return securityFields({ secured, certified: sslListeners(config, true) })
 }
 
 /** `state` is from before this broker has joined. */
 export function absentSecurity(state: JournalState, { config, origins }: Pick<LoadedConfig, 'config' | 'origins'>): ConfigProblem[] {
-  const last = [...state.incarnations.values()].findLast(({ host }) => host['backup'] === undefined)
-  const had = new Set(last?.host['secured']?.split(','))
-  // Releases up to 0.10.0 recorded only the names of their listeners.
-  if (last?.endpoints.some(({ name }) => /^SASL_(SSL|PLAINTEXT)$/.test(name)) === true) had.add('listeners')
+  const last = lastSecurity(state)
+  const had = new Set(last.secured)
   if (countOfAcls(state) > 0) had.add('authorizer.class.name')
   return protections
     .filter(({ setting }) => had.has(setting) && (origins[setting] ?? 'default') === 'default')
-    .filter(({ isInForce, isLacking }) => isLacking?.(config, last?.host ?? {}) ?? !isInForce(config))
+    .filter(({ isInForce, isLacking }) => isLacking?.(config, last) ?? !isInForce(config))
     .map(({ setting, loss, off }) => ({
       setting,
       message: `${setting} is not set, but ${loss}. Set it again, or set it to ${off} if that is intended`,

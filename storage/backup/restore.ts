@@ -17,6 +17,7 @@ import type { RunningErasure } from '../journal/erasures.ts'
 import { internalBundles } from '../journal/internal-bundles.ts'
 import type { Journal } from '../journal/journal.ts'
 import { storedTopics } from '../journal/soft-deleted-topics.ts'
+import { lastSecurity, securityFields } from '../journal/last-security.ts'
 import { oldBrokers, previousRelease, raisesTo } from '../journal/levels.ts'
 import { isMirror } from '../journal/links.ts'
 import type { LinkRecord } from '../journal/links.ts'
@@ -133,7 +134,12 @@ export async function restoreCluster(restore: Restore): Promise<RestoredErasures
         version,
         {
           ...lane,
-          host: { backup: backup.id, backupMs: String(Math.ceil(backup.atMs)), from: target.store.url },
+          host: {
+            backup: backup.id,
+            backupMs: String(Math.ceil(backup.atMs)),
+            from: target.store.url,
+            ...securityFields(lastSecurity(old)),
+          },
           startedMs: atMs,
           level,
           status: 'stopped',

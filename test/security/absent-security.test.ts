@@ -12,6 +12,7 @@ import { loadConfig } from '../../src/config/load.ts'
 import { statusRoutes } from '../../src/http/plain-routes.ts'
 import { absentSecurity, securityMark } from '../../src/metadata/absent-security.ts'
 import { batchOf, createTopic, produceOk } from '../api/support.ts'
+import { output } from '../cli/support.ts'
 import { newFolder } from '../declarations/support.ts'
 import { eventually } from '../support/broker.ts'
 import { startEmbeddedBroker } from '../support/embedded-broker.ts'
@@ -51,6 +52,27 @@ test('a restart without the authorizer or the listeners is refused, unless a set
   assert.match(await bayou('config', '--store', store), /^2 bayou: authorizer.class.name is not set.*\n$/)
 })
 
+test('a restored cluster needs the security of its original, and a restored topic changes none', async t => {
+  const [store, target, restored, open] = [newFolder(t), newFolder(t), newFolder(t), newFolder(t)]
+  const first = await startEmbeddedBroker({ store, args: secured })
+  const admin = await logIn(first.address, 'admin')
+  await createTopic(admin, { name: 'salaries' })
+  admin.close()
+  await first.stop()
+  await output({}, `backup create ${target} --store ${store}`)
+  await output({}, `backup restore ${target} --store ${restored}`)
+
+  const refusal = /listeners is not set.*\n.*authorizer.class.name is not set/
+  assert.match(await bayou('config', '--store', restored), refusal)
+  await assert.rejects(startEmbeddedBroker({ store: restored }), refusal)
+  await (await startEmbeddedBroker({ store: restored, args: secured })).stop()
+
+  await (await startEmbeddedBroker({ store: open })).stop()
+  for (const to of [restored, open]) await output({}, `backup restore ${target} --store ${to} --topic salaries --as copy`)
+  assert.match(await bayou('config', '--store', restored), refusal)
+  assert.equal(await bayou('config', '--store', open), '0 ')
+})
+
 test('what the last start had decides, also if it was an earlier release', () => {
   const absent = (last: object, flags: Record<string, string>): string[] => {
     const state = { resources: new Map(), incarnations: new Map([[1, { host: {}, endpoints: [], ...last }]]) }
@@ -71,6 +93,9 @@ test('what the last start had decides, also if it was an earlier release', () =>
   assert.deepEqual(absent(twice, { ...onlyA, '--ssl-client-auth': 'none' }), [])
   assert.deepEqual(absent(twice, { ...both, '--listener-name': '{"a.ssl.client.auth":"required","b.ssl.client.auth":"none"}' }), [])
   assert.deepEqual(absent(after(onlyA), onlyA), [])
+  const beside = { ...after(onlyA), endpoints: [{ name: 'A' }, { name: 'B' }] }
+  assert.deepEqual(absent(beside, { ...both, '--listener-security-protocol-map': 'A:SASL_SSL,B:SSL' }), [])
+  for (const flags of [both, tls]) assert.deepEqual(absent(beside, flags), ['ssl.client.auth'])
   assert.deepEqual(absent({ host: { secured: 'authorizer.class.name' } }, {}), ['authorizer.class.name'])
   assert.deepEqual(absent({ endpoints: [{ name: 'SASL_SSL' }] }, {}), ['listeners'])
   assert.deepEqual(absent({ endpoints: [{ name: 'PLAINTEXT' }] }, {}), [])
