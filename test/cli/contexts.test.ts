@@ -74,5 +74,6 @@ test('the variables of another cluster do not change whether a context uses TLS'
   writeFileSync(ca, rootCertificates[0]!)
   await output(env, ['context', 'save', 'safe', '--url', 'safe:2', '--tls-ca', ca, '--token', 'secret'])
   assert.equal((await targetOf({ context: 'safe' }, { ...env, BAYOU_TLS: 'false' })).http!.url, 'https://safe:2')
+  assert.equal((await targetOf({ context: 'safe' }, { HOME: env.HOME, BAYOU_TLS: 'false' })).http!.url, 'https://safe:2')
   assert.equal((await targetOf({ context: 'prod' }, { ...env, BAYOU_TLS_CA: ca })).http!.url, 'http://prod:2')
 })

@@ -43,7 +43,9 @@ export function connectionOf(options: TargetOptions, environment: Environment): 
   const hasLogin = (saved.user ?? saved.token) !== undefined
   const keepsPassword = saved.user !== undefined && saved.user === (inherited.user ?? saved.user)
   const replaced = hasLogin ? login.filter(name => name !== 'password' || !keepsPassword) : []
-  return without({ ...without(inherited, replaced), ...saved, ...flags }, [])
+  // The TLS files of a context imply TLS, which no variable turns off.
+  const hasTls = (saved.tlsCa ?? saved.tlsCert) !== undefined
+  return without({ ...without(inherited, hasTls ? [...replaced, 'tls'] : replaced), ...saved, ...flags }, [])
 }
 
 /** Whether the variables or the current context say where the cluster is. */
