@@ -74,6 +74,12 @@ test('the types of Parquet keep their values', async () => {
   assert.deepEqual(await valuesOf(topic), [`{${columns.map(([, json], at) => `"c${at}":${json}`).join()}}`])
 })
 
+test('a Parquet file with two columns of one name is refused', async () => {
+  const made = await parquet('SELECT 1 AS same1, 2 AS same2')
+  const input = Buffer.from(made.toString('latin1').replaceAll('same2', 'same1'), 'latin1')
+  await fails(bayou(env, ['produce', await newTopic(api, 1)], { input }), 1, /duplicate column name same1; nothing was sent/)
+})
+
 test('a fault in any file is refused before the first record', async () => {
   const topic = await newTopic(api, 1)
   const good = file('good.csv', 'at\n2020-01-01\n')
@@ -92,6 +98,20 @@ test('a fault in any file is refused before the first record', async () => {
   ]
   for (const [path, error] of cases) await fails(bayou(env, ['produce', topic, good, path, '--timestamp-column', 'at']), 1, error)
   assert.deepEqual(await read(topic), [])
+})
+
+test('a gzip file that is cut anywhere fails, and nothing of it is sent', async () => {
+  const topic = await newTopic(api, 1)
+  for (const [extension, content] of Object.entries({ jsonl: '{"a":1}\n', json: '[{"a":1}]', csv: 'a\n1\n' }))
+    for (const length of [0, 1, 2, 3, 10, -9, -8, -1]) {
+      const path = file(`cut.${extension}.gz`, gzipSync(content).subarray(0, length))
+      await fails(bayou(env, ['produce', topic, path]), 1, /unexpected end of file; nothing was sent/)
+    }
+  assert.deepEqual(await read(topic), [])
+  await output(env, ['produce', topic, file('empty.jsonl.gz', gzipSync('')), file('unpacked.jsonl.gz', '{}')])
+  assert.deepEqual(await valuesOf(topic), ['{}'])
+  const input = gzipSync('{"a":1}\n'.repeat(20_000)).subarray(0, -4)
+  await fails(bayou(env, ['produce', topic], { input }), 1, /unexpected end of file/)
 })
 
 test('--encoding names the code page, unless the file has a byte-order mark', async () => {

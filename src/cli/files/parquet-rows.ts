@@ -9,7 +9,7 @@ import { SpanReader } from '../../../storage/parquet/foreign/span-reader.ts'
 import { rowsWithin } from '../../../storage/parquet/foreign/table-file.ts'
 import { elementName, schemaElement } from '../../../storage/parquet/format/footer.ts'
 import type { ParquetFooter } from '../../../storage/parquet/format/footer.ts'
-import { withElements } from '../../../storage/parquet/format/schema-edits.ts'
+import { columnsWithIds, withElements } from '../../../storage/parquet/format/schema-edits.ts'
 import { numberField, structField } from '../../../storage/parquet/format/thrift-compact.ts'
 import { decimalText } from '../../../storage/values/decimals.ts'
 import { invalid } from './refusal.ts'
@@ -34,6 +34,9 @@ const NANOS_OF_UNIT = [1_000_000_000n, 1_000_000n, 1000n, 1n]
 /** With `only`, it decodes all columns but prints just those, which is a quick check of the file. Throws ApiError and ParquetFormatError. */
 export async function* parquetRows(file: RangeReader, only: readonly unknown[] | null): AsyncGenerator<Buffer[]> {
   const footer = await readFooter(file)
+  const seen = new Set<string>()
+  for (const { name } of columnsWithIds(footer))
+    if (seen.size === seen.add(name).size) throw invalid(`the file has the duplicate column name ${name}`)
   const [spans, annotations] = [new SpanReader(file, footer), annotationsOf(footer)]
   for (const group of footer.rowGroups) {
     for (let start = 0; start < group.rows;) {

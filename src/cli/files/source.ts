@@ -14,6 +14,7 @@ type Chunks = AsyncIterable<Buffer>
 
 const CHUNK_BYTES = 64 * 1024
 const MAGIC_BYTES = 8
+const GZIP_MAGIC = '1f8b08'
 
 /** All methods throw the errors of the system and of gzip. */
 export class Source implements AsyncDisposable {
@@ -39,7 +40,9 @@ export class Source implements AsyncDisposable {
     const stream = (this.#stream = this.path === null ? stdin : createReadStream(this.path))
     if (stream === stdin && stdin.isTTY === true) return void (this.#pipe = stdin)
     let { head, chunks } = await peeked(stream)
-    this.isGzipped = head.toString('hex', 0, 3) === '1f8b08'
+    const magic = head.toString('hex', 0, 3)
+    this.isGzipped = magic === GZIP_MAGIC
+    if (!this.isGzipped && GZIP_MAGIC.startsWith(magic) && /\.gz$/i.test(this.path ?? '')) throw new Error('unexpected end of file')
     if (this.isGzipped) ({ head, chunks } = await peeked(gunzipped(chunks)))
     this.head = Buffer.from(head.subarray(0, 1024))
     if (status?.isFile() !== true) return void (this.#pipe = chunks)
