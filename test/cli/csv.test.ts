@@ -101,12 +101,46 @@ test('dates become ISO 8601, and need an order that the file shows', async () =>
 
 test('a file has one decimal mark', async () => {
   assert.equal((await read('a;b\n45.125;0.125\n'))[0], '{"a":45.125,"b":0.125}')
-  assert.equal((await read('a;b\n45.125;0,5\n'))[0], '{"a":45125,"b":0.5}')
+  assert.equal((await read('a;b\n45.125;0,05\n'))[0], '{"a":45125,"b":0.05}')
+  assert.equal((await read('a\tb\n45.125\t1.200,5\n'))[0], '{"a":45125,"b":1200.5}')
+  assert.equal((await read('a;b\n45;0,5\n'))[0], '{"a":45,"b":0.5}')
+  assert.equal((await read('a\tb\tc\n45.125\t0.125\t2,3\n'))[0], '{"a":45.125,"b":0.125,"c":"2,3"}')
   assert.equal((await read('a,b\n45.125,x\n'))[0], '{"a":45.125,"b":"x"}')
   assert.equal((await read('a,b,c\n"1,200",9.5,"10,11"\n'))[0], '{"a":1200,"b":9.5,"c":"10,11"}')
   await assert.rejects(read('a,b\n"1,200",x\n'), /column a, the separator in "1,200" in line 2 could be/)
   await assert.rejects(read('a,b\n"9,50",x\n'), /column a, "9,50" in line 2 could be a number or a list/)
   await assert.rejects(read('a;b\n9,50;1.5\n'), /"9,50" in line 2 has a decimal comma, but "1.5" in line 2 has a decimal point/)
+})
+
+test('cells that may be lists do not settle the numbers of another column', async () => {
+  const refusal = { message: /column a, the separator in ".*" in line 2 could be/, hint: /--decimal/ }
+  for (const file of [
+    'a\tb\n45.125\t2,3\n',
+    'a;b\n45.125;10,11\n',
+    'a\tb\n1,234\t2,3\n',
+    'a,b\n1.200,"2,5"\n',
+    'a\tb\n45.125\t1.234.567\n',
+    'a\tb\tc\n1.200\t1.1\t9,05\n',
+    ['a,b\n7,x\n', 'a;b\n1.200;x\n'],
+  ])
+    await assert.rejects(read(file), refusal, String(file))
+  assert.equal((await read('a\tb\n45.125\t2,3\n', { decimal: '.' }))[0], '{"a":45.125,"b":"2,3"}')
+  assert.equal((await read('a\tb\n45.125\t2,3\n', { decimal: ',' }))[0], '{"a":45125,"b":2.3}')
+})
+
+test('lists of three-digit numbers and IP addresses do not lose their separators', async () => {
+  for (const file of ['a,b\n"101,102",9.5\n205,1\n', 'a,b\n"200,301,404",x\n', 'a\tb\n192.168.100.101\tx\n10.100.200.254\ty\n'])
+    await assert.rejects(read(file), { message: /column a, ".*" in line 2 could be a number/, hint: /--decimal.*--text a/ }, file)
+  assert.equal((await read('a,b\n"101,102",9.5\n"250,000",1\n'))[0], '{"a":101102,"b":9.5}')
+  assert.equal((await read('a,b\n"101,102",9.5\n', { decimal: '.' }))[0], '{"a":101102,"b":9.5}')
+  assert.equal((await read('a,b\n101.125,205\n'))[0], '{"a":101.125,"b":205}')
+  assert.equal((await read('a,b\n192.168.100.101,x\n'))[0], '{"a":"192.168.100.101","b":"x"}')
+})
+
+test('a range of times is no time with an offset', async () => {
+  for (const range of ['2026-03-25 10:00-11:00', '25/03/2026 10:00-11:00', '25.03.2026 9:30-12'])
+    assert.equal(await column([range]), `"${range}"`)
+  assert.equal(await column(['25/03/2026 10:00:00-05:00']), '"2026-03-25 10:00:00-05:00"')
 })
 
 test('the files of one export get the same columns, together or one by one', async () => {

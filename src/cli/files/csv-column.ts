@@ -2,6 +2,7 @@
  * The rule for the type of a CSV column (docs/FILES.md). A column keeps the readings that fit all its cells, and is text if none does. What
  * it leaves open, the other columns settle, or else the input is refused.
  */
+import { isIPv4 } from 'node:net'
 import { booleans, dates, hasShortYear, isId, isMissing, numbers } from './csv-readings.ts'
 import type { ColumnType, DateOrder, DecimalMark, Reading } from './csv-readings.ts'
 import { invalid } from './refusal.ts'
@@ -37,6 +38,8 @@ export class CsvColumn {
     /** The readings that are left differ on it. */
     ambiguous?: string
     shortYear?: string
+    /** It is no list of whole numbers, as `1.200,5` and `9,05` are not, but `2,3` may be. */
+    decimalComma?: string
     /** It ruled out the last reading. */
     odd?: string
     /** A filter or a key would miss it because of a space. */
@@ -44,6 +47,8 @@ export class CsvColumn {
   } = {}
   /** Whether a cell is like `9,50`, and so more likely an amount than a list. */
   hasAmounts = false
+  /** The first cell with a separator, while all cells may be IP addresses or lists such as `101,102`. Null after any other cell. */
+  grouped: { readonly separator: string; readonly cell: string } | null | undefined
   readonly #all: readonly Reading[]
   readonly #label: string
   readonly #nulls: readonly string[]
@@ -128,9 +133,16 @@ export class CsvColumn {
     }
     if (json === null) return void (first.odd = here())
     if (isAmbiguous) first.ambiguous ??= here()
-    if (json === text) return
-    if (this.type === 'number') this.hasAmounts ||= /,\d\d/.test(text)
+    if (this.type === 'number') this.#noteSeparators(text, here)
     else if (this.type === 'date' && json.slice(1, -1) !== text && hasShortYear(text)) first.shortYear ??= here()
+  }
+
+  #noteSeparators(text: string, here: () => string): void {
+    if (this.grouped === null || !(/^[1-9]\d\d(,[1-9]\d\d)*$/.test(text) || isIPv4(text))) this.grouped = null
+    else if (text.length > 3) this.grouped ??= { separator: text.includes(',') ? ',' : '.', cell: here() }
+    if (!text.includes(',')) return
+    this.hasAmounts ||= /,\d\d/.test(text)
+    if (!/^-?\d+,(0|[1-9]\d*)$/.test(text)) this.first.decimalComma ??= here()
   }
 }
 
@@ -138,7 +150,7 @@ export class CsvColumn {
 export function settleTypes(columns: readonly CsvColumn[], delimiters: ReadonlySet<string>, options: TypeOptions): void {
   const filled = columns.filter(({ first }) => first.value !== undefined)
   const ofType = (type: ColumnType): CsvColumn[] => filled.filter(column => column.type === type)
-  if (options.decimal === undefined) keep(ofType('number'), numbers[markOf(ofType('number'), delimiters, columns.length)])
+  if (options.decimal === undefined) settleNumbers(ofType('number'), markOf(ofType('number'), delimiters, columns.length))
   if (options.dateOrder === undefined) settleDates(ofType('date'))
 }
 
@@ -147,30 +159,39 @@ function showing(columns: readonly CsvColumn[], reading: Reading): CsvColumn[] {
   return columns.filter(({ readings }) => readings.length === 1 && readings[0] === reading)
 }
 
-function keep(columns: readonly CsvColumn[], reading: Reading): void {
+function refuseNumbers({ name }: CsvColumn, problem: string): never {
+  const hint = `Set the decimal separator with --decimal . or --decimal , or keep the column as text with --text ${name}`
+  throw invalid(`in the column ${name}, ${problem}`, hint)
+}
+
+function settleNumbers(columns: readonly CsvColumn[], mark: DecimalMark): void {
   for (const column of columns) {
-    column.readings = column.readings.filter(other => other === reading)
+    column.readings = column.readings.filter(other => other === numbers[mark])
     if (column.readings.length === 0) column.first.odd = column.first.telling!
+    else if (column.grouped && column.grouped.separator !== mark)
+      refuseNumbers(column, `${column.grouped.cell} could be a number or ${mark === '.' ? 'a list' : 'an IP address'}`)
   }
 }
 
 /** Returns the decimal mark of the whole input. */
 function markOf(columns: readonly CsvColumn[], delimiters: ReadonlySet<string>, width: number): DecimalMark {
   const [dots, commas] = [showing(columns, numbers['.']), showing(columns, numbers[','])]
-  const refuse = ({ name }: CsvColumn, problem: string): never => {
-    const hint = `Set the decimal separator with --decimal . or --decimal , or keep the column as text with --text ${name}`
-    throw invalid(`in the column ${name}, ${problem}`, hint)
-  }
+  const open = columns.filter(({ first, readings }) => first.ambiguous !== undefined && readings.length > 1)
+  const refuseAny = ([column]: readonly CsvColumn[]): void =>
+    column && refuseNumbers(column, `the separator in ${column.first.ambiguous} could be a decimal or a thousands separator`)
   if (dots[0] !== undefined && commas[0] !== undefined && delimiters.has(';'))
-    refuse(commas[0], `${commas[0].first.telling} has a decimal comma, but ${dots[0].first.telling} has a decimal point`)
-  if (dots.length > 0) return '.'
+    refuseNumbers(commas[0], `${commas[0].first.telling} has a decimal comma, but ${dots[0].first.telling} has a decimal point`)
+  const [hasPoint, hasComma] = [dots.length > 0, commas.some(({ first }) => first.decimalComma !== undefined)]
+  // Commas that may be those of lists settle no other column, and neither do two marks.
+  if (commas.length > 0 && hasPoint === hasComma) refuseAny(open)
+  if (hasPoint) return '.'
   if (commas.length > 0 && !delimiters.has(',')) return ','
   const amounts = commas.find(column => column.hasAmounts)
-  if (amounts !== undefined) refuse(amounts, `${amounts.first.telling} could be a number or a list`)
+  if (amounts !== undefined) refuseNumbers(amounts, `${amounts.first.telling} could be a number or a list`)
   // Between commas, 45.125 is a fraction. A comma within a cell may be that of a spreadsheet in any language.
-  const isPlain = delimiters.has(',') && width > 1
-  const open = columns.find(({ first, readings, hasAmounts }) => first.ambiguous && readings.length > 1 && (hasAmounts || !isPlain))
-  return open === undefined ? '.' : refuse(open, `the separator in ${open.first.ambiguous} could be a decimal or a thousands separator`)
+  const isPlain = delimiters.has(',') && delimiters.size === 1 && width > 1 && commas.length === 0
+  refuseAny(open.filter(({ hasAmounts }) => hasAmounts || !isPlain))
+  return '.'
 }
 
 function settleDates(columns: readonly CsvColumn[]): void {

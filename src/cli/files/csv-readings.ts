@@ -52,17 +52,19 @@ export const hasShortYear = (text: string): boolean => !/\d{4}/.test(text.replac
 function dateReading(order: DateOrder): Reading {
   const jsonOf = (text: string): string | null => {
     if (parseTime(text, parsed) !== null) return `"${text}"`
-    const [, first, separator, second = '', third = '', hour, minute, seconds = ':00', half, zone = ''] = DATE.exec(text) ?? []
+    const [, first, separator, second = '', third = '', hour, minute, seconds, half, zone = ''] = DATE.exec(text) ?? []
     // Versions look like 1.2.10 and 2024.1.5.
     if (first === undefined || (separator === '.' && third.length < 4 && Math.min(first.length, second.length, third.length) < 2))
       return null
+    // `10:00-11:00` is more likely a range than a time with an offset.
+    if (seconds === undefined && zone.startsWith('-')) return null
     const isYearFirst = /^\d{4}/.test(first) || (order === 'ymd' && third.length < 4)
     const actual = isYearFirst ? 'ymd' : /^\D/.test(first) ? 'mdy' : /^\D/.test(second) ? 'dmy' : order
     const partOf = (letter: string): string => [first, second, third][actual.indexOf(letter)]!
     const year = partOf('y').length === 2 ? (Number(partOf('y')) < 69 ? '20' : '19') + partOf('y') : partOf('y')
     const month = Number(partOf('m')) || MONTHS.findIndex(name => name.startsWith(partOf('m').toLowerCase())) + 1
     const hours = half === undefined || Number(hour) > 12 ? hour : (Number(hour) % 12) + (/p/i.test(half) ? 12 : 0)
-    const clock = hours === undefined ? '' : ` ${padded(hours)}:${minute}${seconds}${zone}`
+    const clock = hours === undefined ? '' : ` ${padded(hours)}:${minute}${seconds ?? ':00'}${zone}`
     const iso = `${year}-${padded(month)}-${padded(partOf('d'))}${clock}`
     return parseTime(iso, parsed) === null ? null : `"${iso}"`
   }
