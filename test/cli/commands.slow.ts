@@ -154,7 +154,7 @@ test('table, offsets and cost use the HTTP port, and say so without it', async (
   const version = (await output(env, 'table version rows --offset 1')).trim()
   assert.match(await output(env, 'table history rows'), new RegExp(`^${version} +\\d{4}-`, 'm'))
   assert.match(await output(env, 'table files rows'), /\.parquet\n/)
-  assert.deepEqual(JSON.parse(await output(env, 'offsets rows --json')).endOffsets, [2, 0, 0, 0])
+  assert.deepEqual(JSON.parse(await output(env, 'offsets rows --json')).endOffsets, [2])
   assert.ok(JSON.parse(await output(env, 'cost --json')).stores[0].total > 0)
   assert.match(await output(env, 'cluster settings'), /^table\.flush\.interval\.ms +100 +60000$/m)
   for (const line of ['table rows', 'offsets rows'])
