@@ -143,6 +143,28 @@ test('a range of times is no time with an offset', async () => {
   assert.equal(await column(['25/03/2026 10:00:00-05:00']), '"2026-03-25 10:00:00-05:00"')
 })
 
+test('a word before a date is dropped only if it is a weekday, and account codes are no dates', async () => {
+  for (const cell of ['Berlin, 25.03.2026', 'Monaco, 25 March 2026', 'unpaid, 2026-03-25', '4000.10.01', '6100-1-2', '1001/2/3'])
+    assert.equal(await column([cell]), `"${cell}"`)
+  for (const cell of ['Wed, 25 Mar 2026', 'Wednesday, March 25, 2026', '2026.03.25']) assert.equal(await column([cell]), '"2026-03-25"')
+  assert.equal(await column(['1899/12/30', '9999/12/31', '31.12.4712']), '"1899-12-30" "9999-12-31" "4712-12-31"')
+})
+
+test('a plus sign does not turn a thousands separator into a decimal mark', async () => {
+  for (const file of ['a\tb\n+1,234\t45,125\n', 'a;b\n+1.234;45.125\n'])
+    await assert.rejects(read(file), /column a, the separator in "\+1.234" in line 2 could be/)
+  assert.deepEqual(await read('a\tb\n+1,234\t0.5\n'), ['{"a":1234,"b":0.5}'])
+  assert.deepEqual(await read('a;b\n+1.234;0,05\n'), ['{"a":1234,"b":0.05}'])
+  assert.deepEqual(await read('a,b\n+1.234,+49.301.234.567\n'), ['{"a":1.234,"b":"+49.301.234.567"}'])
+})
+
+test("the commas in the numbers of R's write.csv2 are decimal marks", async () => {
+  assert.equal((await read('"";"a";"b"\n"1";1,234;20,5\n'))[0], '{"index":1,"a":1.234,"b":20.5}')
+  assert.equal((await read('"";"a"\n"1";101,125\n'))[0], '{"index":1,"a":101.125}')
+  for (const file of ['"";"a"\n"1";1.234\n', '"","a"\n"1","1,234"\n', ['"";"a"\n"1";7\n', 'a;b\n1,234;x\n']])
+    await assert.rejects(read(file), /could be a decimal or a thousands separator/)
+})
+
 test('the files of one export get the same columns, together or one by one', async () => {
   assert.deepEqual(await read(['zip,day,n\n75001,01/02/2026,NA\n', 'zip,n,day\n01000,2,13/03/2026\n']), [
     '{"zip":"75001","day":"2026-02-01","n":null}',

@@ -5,6 +5,7 @@
 import { isIPv4 } from 'node:net'
 import { booleans, dates, hasShortYear, isId, isMissing, numbers } from './csv-readings.ts'
 import type { ColumnType, DateOrder, DecimalMark, Reading } from './csv-readings.ts'
+import type { Syntax } from './csv-rows.ts'
 import { invalid } from './refusal.ts'
 
 export interface TypeOptions {
@@ -146,11 +147,11 @@ export class CsvColumn {
   }
 }
 
-/** To be called after the last `note`. `delimiters` are those of the files. Throws ApiError. */
-export function settleTypes(columns: readonly CsvColumn[], delimiters: ReadonlySet<string>, options: TypeOptions): void {
+/** To be called after the last `note`. Throws ApiError. */
+export function settleTypes(columns: readonly CsvColumn[], files: readonly Syntax[], options: TypeOptions): void {
   const filled = columns.filter(({ first }) => first.value !== undefined)
   const ofType = (type: ColumnType): CsvColumn[] => filled.filter(column => column.type === type)
-  if (options.decimal === undefined) settleNumbers(ofType('number'), markOf(ofType('number'), delimiters, columns.length))
+  if (options.decimal === undefined) settleNumbers(ofType('number'), markOf(ofType('number'), files, columns.length))
   if (options.dateOrder === undefined) settleDates(ofType('date'))
 }
 
@@ -174,7 +175,8 @@ function settleNumbers(columns: readonly CsvColumn[], mark: DecimalMark): void {
 }
 
 /** Returns the decimal mark of the whole input. */
-function markOf(columns: readonly CsvColumn[], delimiters: ReadonlySet<string>, width: number): DecimalMark {
+function markOf(columns: readonly CsvColumn[], files: readonly Syntax[], width: number): DecimalMark {
+  const delimiters = new Set(files.map(({ delimiter }) => delimiter))
   const [dots, commas] = [showing(columns, numbers['.']), showing(columns, numbers[','])]
   const open = columns.filter(({ first, readings }) => first.ambiguous !== undefined && readings.length > 1)
   const refuseAny = ([column]: readonly CsvColumn[]): void =>
@@ -182,6 +184,9 @@ function markOf(columns: readonly CsvColumn[], delimiters: ReadonlySet<string>, 
   if (dots[0] !== undefined && commas[0] !== undefined && delimiters.has(';'))
     refuseNumbers(commas[0], `${commas[0].first.telling} has a decimal comma, but ${dots[0].first.telling} has a decimal point`)
   const [hasPoint, hasComma] = [dots.length > 0, commas.some(({ first }) => first.decimalComma !== undefined)]
+  // R writes no thousands separators.
+  const isFromR = files.every(file => file.isFromR && file.delimiter !== ',')
+  if (isFromR && !hasPoint && open.every(({ hasAmounts }) => hasAmounts)) return ','
   // Commas that may be those of lists settle no other column, and neither do two marks.
   if (commas.length > 0 && hasPoint === hasComma) refuseAny(open)
   if (hasPoint) return '.'

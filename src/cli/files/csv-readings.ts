@@ -31,8 +31,10 @@ function numberReading(mark: DecimalMark, thousands: DecimalMark): Reading {
   const jsonOf = (text: string): string | null => {
     if (asJson.test(text)) return text
     const [, sign, digits, fraction, exponent = ''] = number.exec(text) ?? []
+    // Both readings must accept `+1,234`, or it would seem to show the decimal mark.
+    const isPhone = sign === '+' && !/^\+\d{1,3}[.,]\d{3}$/.test(text)
     // Programs write an exponent with a sign, after a fraction, or like `1e3`. `12E3` is a code.
-    if (fraction === undefined && (digits === undefined || sign === '+' || /\d\de\d|E\d/.test(text))) return null
+    if (fraction === undefined && (digits === undefined || isPhone || /\d\de\d|E\d/.test(text))) return null
     const json = `${sign === '' || sign === '+' ? '' : '-'}${digits?.replaceAll(/\D/g, '') ?? 0}${fraction === undefined ? '' : `.${fraction}`}`
     return isId(text) || isId(json) ? null : json + exponent
   }
@@ -40,7 +42,8 @@ function numberReading(mark: DecimalMark, thousands: DecimalMark): Reading {
 }
 
 const MONTHS = 'january february march april may june july august september october november december'.split(' ')
-const DAY = String.raw`(?:[a-z]{3,9}, )?(\d{1,4}|[a-z]{3,9})(\.? |[-/.])(\d{1,2}|[a-z]{3,9})(?:\2|[,.]? )(\d{4}|\d\d?)`
+const WEEKDAY = '(?:mon|tues?|wed(?:nes)?|thu(?:rs?)?|fri|sat(?:ur)?|sun)(?:day)?'
+const DAY = String.raw`(?:${WEEKDAY}, )?(\d{1,4}|[a-z]{3,9})(\.? |[-/.])(\d{1,2}|[a-z]{3,9})(?:\2|[,.]? )(\d{4}|\d\d?)`
 const CLOCK = String.raw`(?:T|,? )(\d\d?):(\d\d)(:\d\d(?:\.\d+)?)?(?:\s?([ap])m)?( ?(?:Z|UTC|[+-]\d\d(?::?\d\d)?))?`
 const DATE = new RegExp(`^${DAY}(?:${CLOCK})?$`, 'i')
 const parsed = { seconds: 0, nanos: 0 }
@@ -56,6 +59,8 @@ function dateReading(order: DateOrder): Reading {
     // Versions look like 1.2.10 and 2024.1.5.
     if (first === undefined || (separator === '.' && third.length < 4 && Math.min(first.length, second.length, third.length) < 2))
       return null
+    // Account codes look like 4000.10.01. Years such as 9999 stand for an open end.
+    if (/^\d{4}/.test(first) && !/^(1[6-9]|2[01]|\d999|0001)/.test(first)) return null
     // `10:00-11:00` is more likely a range than a time with an offset.
     if (seconds === undefined && zone.startsWith('-')) return null
     const isYearFirst = /^\d{4}/.test(first) || (order === 'ymd' && third.length < 4)

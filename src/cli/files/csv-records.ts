@@ -7,7 +7,7 @@ import { COLUMNS_HINT, HEADER_HINT, headerOf } from './csv-header.ts'
 import type { Header, HeaderOptions } from './csv-header.ts'
 import type { ColumnType } from './csv-readings.ts'
 import { isFilled, layoutOf, rowsOf, shown } from './csv-rows.ts'
-import type { CsvBytes, Row } from './csv-rows.ts'
+import type { CsvBytes, Row, Syntax } from './csv-rows.ts'
 import type { TimeOf } from './record-time.ts'
 import { invalid } from './refusal.ts'
 
@@ -27,7 +27,7 @@ export class CsvFiles {
   readonly #options: CsvOptions
   readonly #known: ReadonlyMap<string, ColumnType>
   readonly #columns = new Map<string, CsvColumn>()
-  readonly #delimiters = new Set<string>()
+  readonly #files: Syntax[] = []
 
   /** `known` are the types of the fields that the topic has. */
   constructor(options: CsvOptions, known: ReadonlyMap<string, ColumnType>) {
@@ -48,7 +48,7 @@ export class CsvFiles {
     let last: Row | undefined
     for await (const rows of rowsOf(bytes, body)) for (const row of rows) note((last = row), columns, header, place)
     if (last !== undefined) refuseTotals(last, layout.rows, header, this.#options)
-    this.#delimiters.add(layout.delimiter)
+    this.#files.push(layout)
     if (header.hasLabels) warn(`the first column (row labels) has no name in the header, so it is sent as the field ${header.names[0]}`)
     for (const title of layout.titles.filter(({ line }) => line < header.line))
       warn(`line ${title.line} is skipped as a title above the header in line ${header.line}: ${shown(title)}`)
@@ -68,7 +68,7 @@ export class CsvFiles {
   /** Decides the types, and returns a sentence that lists them. */
   settle(warn: Say): string {
     const columns = [...this.#columns.values()]
-    settleTypes(columns, this.#delimiters, this.#options)
+    settleTypes(columns, this.#files, this.#options)
     checkTypes(columns, this.#known, this.#options, warn)
     const typeOf = ({ type, first }: CsvColumn): string => (first.value === undefined && type !== 'text' ? 'empty' : type)
     return `the columns are ${columns.map(column => `${column.name.slice(0, SHOWN_LENGTH)} (${typeOf(column)})`).join(', ')}`

@@ -15,7 +15,7 @@ export interface Row {
   readonly lastLine: number
 }
 
-interface Syntax {
+export interface Syntax {
   readonly delimiter: string
   /** Rows that begin above this line are left out. */
   readonly firstLine: number
