@@ -311,8 +311,17 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     const clientAuth = (value: string): string =>
       `--set-json=config=${JSON.stringify({ 'listener.name': { 'external.ssl.client.auth': value } })}`
     await assert.rejects(render(null, external, mutual, clientAuth('none')), /loadBalancerSourceRanges/)
-    const nested = { 'listener.name': { external: { 'max.connections': 9, 'ssl.client.auth': 'none' } } }
-    await assert.rejects(render(null, external, mutual, `--set-json=config=${JSON.stringify(nested)}`), /loadBalancerSourceRanges/)
+    const nested = (own: object): string => `--set-json=config=${JSON.stringify({ 'listener.name': { EXTERNAL: own } })}`
+    const variable = (name: string, value: string): string => `--set-json=extraEnv=${JSON.stringify([{ name, value }])}`
+    for (const open of [
+      [nested({ max: { connections: 9 }, ssl: { cipher: { suites: '' }, client: { auth: 'none' } } })],
+      [clientAuth('none'), variable('BAYOU_LISTENER_NAME', '{"external.max.connections":9}')],
+      [clientAuth('required'), variable('BAYOU_LISTENER_NAME', '{"external.ssl.client.auth":"requested"}')],
+    ])
+      await assert.rejects(render(null, external, mutual, ...open), /loadBalancerSourceRanges/)
+    await render(null, external, mutual, nested({ max: { connections: 9 } }), variable('BAYOU_SSL_CLIENT_AUTH', ''))
+    // Without `listeners`, a broker ignores the map.
+    await assert.rejects(render(null, 'service.type=LoadBalancer', map('PLAINTEXT:SASL_PLAINTEXT')), /loadBalancerSourceRanges/)
     await render(null, external, 'listeners.kafka.protocol=SSL,tls.existingSecret=certificate', clientAuth('required'))
     for (const secured of [mutual, 'authorization.enabled=true', map('PLAINTEXT:SASL_PLAINTEXT')]) {
       await assert.rejects(render(null, 'minio.enabled=true', secured), /store\.credentials/)

@@ -3,7 +3,7 @@
 {{- $values := (first .).Values -}}
 {{- $value := get $values.config (last .) -}}
 {{- $variable := printf "BAYOU_%s" (last . | upper | replace "." "_") -}}
-{{- range $values.extraEnv }}{{ if eq .name $variable }}{{ $value = dig "value" "unknown" . }}{{ end }}{{ end -}}
+{{- range $values.extraEnv }}{{ if and (eq .name $variable) (or .value .valueFrom) }}{{ $value = dig "value" "unknown" . }}{{ end }}{{ end -}}
 {{- toString $value | lower -}}
 {{- end -}}
 

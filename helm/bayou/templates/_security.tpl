@@ -1,15 +1,42 @@
-{{/* Takes (context, listener name). Whether clients of that listener must authenticate. A setting from valueFrom is not known, and does not count. */}}
-{{- define "bayou.authenticates" -}}
-{{- $context := first . -}}
+{{/* Takes (result, prefix, map). Copies the map into the result as a broker reads it: nested keys are joined by dots. All is in lower case. */}}
+{{- define "bayou.flatten" -}}
+{{- range $key, $value := last . -}}
+{{- $name := print (index $ 1) (lower $key) -}}
+{{- if kindIs "map" $value -}}
+{{- include "bayou.flatten" (list (first $) (print $name ".") $value) -}}
+{{- else -}}
+{{- $_ := set (first $) $name (toString $value | lower) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Takes (settings file, variables, listener name). Whether clients of that listener must authenticate. A protocol or an override from
+valueFrom is not known, and does not count.
+*/}}
+{{- define "bayou.authenticatesWith" -}}
+{{- $file := first . | fromYaml -}}
+{{- $brokers := dict "Values" (dict "config" $file "extraEnv" (index . 1)) -}}
 {{- $name := lower (last .) -}}
-{{- $map := include "bayou.setting" (list $context "listener.security.protocol.map") -}}
-{{- $entry := regexFind (printf `(^|[\s,])%s:\w+` $name) $map -}}
-{{- $protocol := splitList ":" $entry | last | default (lower $context.Values.listeners.kafka.protocol) -}}
-{{- /* In YAML, each dot of a name can also be a nested map. */ -}}
-{{- $key := printf "%s.ssl.client.auth" $name | replace "." `(\.|:map\[([^\]]*\s)?)` -}}
-{{- $override := include "bayou.setting" (list $context "listener.name") | regexFind (printf `\b%s\W+\w+` $key) | regexFind `\w+$` -}}
-{{- $clientAuth := $override | default (include "bayou.setting" (list $context "ssl.client.auth")) | default (ternary "required" "none" (not (empty $context.Values.tls.clientCertificates))) -}}
-{{- if or (hasPrefix "sasl" $protocol) (and (eq $protocol "ssl") (eq $clientAuth "required")) }}true{{ end -}}
+{{- $protocol := $name -}}
+{{- $mapName := "listener.security.protocol.map" -}}
+{{- range printf "%s,%s" (get $file $mapName | lower) (include "bayou.setting" (list $brokers $mapName)) | nospace | splitList "," -}}
+{{- if hasPrefix (print $name ":") . }}{{ $protocol = splitList ":" . | last }}{{ end -}}
+{{- end -}}
+{{- /* A variable overrides the file key by key. Both can be JSON text. */ -}}
+{{- $overrides := dict -}}
+{{- range list (get $file "listener.name") (include "bayou.setting" (list $brokers "listener.name")) -}}
+{{- include "bayou.flatten" (list $overrides "" (kindIs "string" . | ternary . (toJson .) | fromJson)) -}}
+{{- end -}}
+{{- $clientAuth := get $overrides (print $name ".ssl.client.auth") | default (include "bayou.setting" (list $brokers "ssl.client.auth")) -}}
+{{- $hasListeners := include "bayou.setting" (list $brokers "listeners") -}}
+{{- range index . 1 }}{{ if regexMatch "^KAFKA_(CFG_)?LISTENERS$" .name }}{{ $hasListeners = true }}{{ end }}{{ end -}}
+{{- if and $hasListeners (or (hasPrefix "sasl_" $protocol) (and (eq $protocol "ssl") (eq $clientAuth "required"))) }}true{{ end -}}
+{{- end -}}
+
+{{/* Takes (context, listener name). The same for the brokers of these values. */}}
+{{- define "bayou.authenticates" -}}
+{{- include "bayou.authenticatesWith" (list (include "bayou.settings" (first .)) (first .).Values.extraEnv (last .)) -}}
 {{- end -}}
 
 {{/* Whether clients of the Kafka port must authenticate. */}}
