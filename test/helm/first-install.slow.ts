@@ -177,6 +177,21 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     })
   }
 
+  test('brokers with an external listener keep their authentication, unless a setting turns it off', async () => {
+    const { helm } = await releaseIn('opened')
+    const open = { 'store.url': 's3://lake', 'external.enabled': true, 'external.type': 'NodePort' }
+    const secured = { ...open, 'listeners.kafka.protocol': 'SASL_PLAINTEXT' }
+    await helm('install', secured)
+    await assert.rejects(helm('upgrade', open), {
+      stderr: /would turn off.*BAYOU_LISTENERS in extraEnv to PLAINTEXT:..0.0.0.0:9092,EXTERNAL/,
+    })
+    await helm('upgrade', { ...open, 'config.listener\\.security\\.protocol\\.map': 'PLAINTEXT:PLAINTEXT\\,EXTERNAL:SASL_PLAINTEXT' })
+    await assert.rejects(helm('upgrade', open), { stderr: /would turn off/ })
+    const listeners = 'PLAINTEXT://0.0.0.0:9092\\,EXTERNAL://0.0.0.0:9094'
+    await helm('upgrade', { ...open, 'extraEnv[0].name': 'BAYOU_LISTENERS', 'extraEnv[0].value': listeners })
+    await helm('upgrade', open)
+  })
+
   test('no upgrade stops the only ready broker, and the advice works', async t => {
     const { helm, setReady, get } = await releaseIn('last')
     const upgrade = (values: Values) => helm('upgrade', values, chart, '--reuse-values')

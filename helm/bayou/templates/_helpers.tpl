@@ -247,6 +247,7 @@ securityContext:
 {{- if and .Values.service.kafkaNodePort (eq .Values.service.type "ClusterIP") -}}
 {{- fail "service.kafkaNodePort requires service.type NodePort or LoadBalancer" -}}
 {{- end -}}
+{{- include "bayou.checkAuthenticationKept" . -}}
 {{- include "bayou.checkLoadBalancer" (list . "service" $protocol) -}}
 {{- if .Values.external.enabled }}{{ include "bayou.checkLoadBalancer" (list . "external" "EXTERNAL") }}{{ end -}}
 {{- end -}}

@@ -63,3 +63,20 @@ valueFrom is not known, and does not count.
 {{- fail (printf "%s.type is LoadBalancer, and Kafka clients need no authentication, so anyone who reaches it could read and delete all topics. Set %s.loadBalancerSourceRanges to the networks of your clients (0.0.0.0/0 allows all), or set listeners.kafka.protocol to SASL_SSL" $key $key) -}}
 {{- end -}}
 {{- end -}}
+
+{{/* With external.enabled, the chart sets listeners even for its default protocol, so brokers cannot tell that the secure one is missing. */}}
+{{- define "bayou.checkAuthenticationKept" -}}
+{{- $isChosen := or (ne .Values.listeners.kafka.protocol "PLAINTEXT") (hasKey .Values.config "listener.security.protocol.map") -}}
+{{- range .Values.extraEnv -}}
+{{- if and (regexMatch "^(BAYOU|KAFKA)_(LISTENERS|LISTENER_SECURITY_PROTOCOL_MAP)$" .name) (or .value .valueFrom) }}{{ $isChosen = true }}{{ end -}}
+{{- end -}}
+{{- if and .Values.external.enabled (not $isChosen) -}}
+{{- $file := include "bayou.runningSettings" . -}}
+{{- $env := include "bayou.runningEnv" . | fromJsonArray -}}
+{{- range include "bayou.setting" (list (dict "Values" (dict "config" (fromYaml $file) "extraEnv" $env)) "listeners") | nospace | splitList "," -}}
+{{- if include "bayou.authenticatesWith" (list $file $env (splitList ":" . | first)) -}}
+{{- fail (printf "this upgrade would turn off the authentication of Kafka clients. Set listeners.kafka.protocol and the other security values again. If that is intended, set BAYOU_LISTENERS in extraEnv to %s for one rollout" (include "bayou.settings" $ | fromYaml).listeners) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
