@@ -377,7 +377,10 @@ describe('the console', needsBrowser, () => {
     await button(page, 'Attach table').click()
     await field(page, 'Table location').fill(join(broker.store, 'lake', 'copy'))
     await submit(page, 'Attach')
-    await sees(rowsOf(page, 'Messages'), '"amount":3')
+    // The list shows only the start of a row, and its template comes before its fields.
+    await sees(rowsOf(page, 'Messages'), '"valueTemplate"')
+    const { records } = await api.call('GET /topics/:topic/records', { topic: 'copy' })
+    assert.ok(records.some(({ value }) => JSON.parse(value as string).amount === 3))
   })
 
   test('a group shows its members and lag, is reset after a preview, and deleted after a question', async t => {
