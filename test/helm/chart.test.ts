@@ -330,6 +330,22 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     }
   })
 
+  it('judges a load balancer by the listener that variables put on its port', async () => {
+    const variables = (all: Record<string, string>): string =>
+      `--set-json=extraEnv=${JSON.stringify(Object.entries(all).map(([name, value]) => ({ name, value })))}`
+    const listener = (name: string): string => variables({ BAYOU_LISTENERS: `${name}://0.0.0.0:9092` })
+    const sasl = 'listeners.kafka.protocol=SASL_PLAINTEXT'
+    await render(null, 'service.type=LoadBalancer', listener('SASL_PLAINTEXT'))
+    await assert.rejects(render(null, 'service.type=LoadBalancer', sasl, listener('PLAINTEXT')), /loadBalancerSourceRanges/)
+    const external = 'store.url=s3://lake,external.enabled=true,external.address=kafka.example.com:9092'
+    const map = (value: string, enable = 'true'): string =>
+      variables({ BAYOU_KAFKA_VARIABLES_ENABLE: enable, KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: value })
+    const [secured, open] = ['PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT', 'SASL_PLAINTEXT:SASL_PLAINTEXT,EXTERNAL:PLAINTEXT']
+    await render(null, external, map(secured))
+    await assert.rejects(render(null, external, map(secured, 'false')), /loadBalancerSourceRanges/)
+    await assert.rejects(render(null, external, sasl, map(open)), /loadBalancerSourceRanges/)
+  })
+
   it('accepts a ServiceMonitor whose access it cannot judge', async () => {
     const variable = 'extraEnv[0].name=BAYOU_HTTP_METRICS_PUBLIC,extraEnv[0].valueFrom.configMapKeyRef.key=public'
     for (const values of [variable, 'serviceMonitor.addsCredentialsElsewhere=true'])

@@ -248,6 +248,6 @@ securityContext:
 {{- fail "service.kafkaNodePort requires service.type NodePort or LoadBalancer" -}}
 {{- end -}}
 {{- include "bayou.checkAuthenticationKept" . -}}
-{{- include "bayou.checkLoadBalancer" (list . "service" $protocol) -}}
-{{- if .Values.external.enabled }}{{ include "bayou.checkLoadBalancer" (list . "external" "EXTERNAL") }}{{ end -}}
+{{- include "bayou.checkLoadBalancer" (list . "service") -}}
+{{- if .Values.external.enabled }}{{ include "bayou.checkLoadBalancer" (list . "external") }}{{ end -}}
 {{- end -}}

@@ -1,10 +1,12 @@
 {{/* Takes (context, name). The value of a setting in extraEnv or else in config, in lower case. It is "unknown" if it comes from valueFrom. */}}
 {{- define "bayou.setting" -}}
 {{- $values := (first .).Values -}}
-{{- $value := get $values.config (last .) -}}
-{{- $variable := printf "BAYOU_%s" (last . | upper | replace "." "_") -}}
-{{- range $values.extraEnv }}{{ if and (eq .name $variable) (or .value .valueFrom) }}{{ $value = dig "value" "unknown" . }}{{ end }}{{ end -}}
-{{- toString $value | lower -}}
+{{- $env := dict -}}
+{{- range $values.extraEnv }}{{ $_ := set $env .name (or .value (and .valueFrom "unknown") "") }}{{ end -}}
+{{- $name := last . | upper | replace "." "_" -}}
+{{- $readsKafka := or (get $env "BAYOU_KAFKA_VARIABLES_ENABLE") (get $values.config "kafka.variables.enable") | toString -}}
+{{- $ofKafka := and (has $readsKafka (list "true" "unknown")) (or (get $env (print "KAFKA_" $name)) (get $env (print "KAFKA_CFG_" $name))) -}}
+{{- or (get $env (print "BAYOU_" $name)) $ofKafka (get $values.config (last .)) | toString | lower -}}
 {{- end -}}
 
 {{/* Whether the Kafka port has neither authentication nor encryption. The settings in config and extraEnv can override listeners.kafka. */}}

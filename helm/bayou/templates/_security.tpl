@@ -30,18 +30,25 @@ valueFrom is not known, and does not count.
 {{- end -}}
 {{- $clientAuth := get $overrides (print $name ".ssl.client.auth") | default (include "bayou.setting" (list $brokers "ssl.client.auth")) -}}
 {{- $hasListeners := include "bayou.setting" (list $brokers "listeners") -}}
-{{- range index . 1 }}{{ if regexMatch "^KAFKA_(CFG_)?LISTENERS$" .name }}{{ $hasListeners = true }}{{ end }}{{ end -}}
 {{- if and $hasListeners (or (hasPrefix "sasl_" $protocol) (and (eq $protocol "ssl") (eq $clientAuth "required"))) }}true{{ end -}}
 {{- end -}}
 
-{{/* Takes (context, listener name). The same for the brokers of these values. */}}
+{{/* Takes (context, "service" or "external"). The same for the listener behind that Service. A variable can give it another name. */}}
 {{- define "bayou.authenticates" -}}
-{{- include "bayou.authenticatesWith" (list (include "bayou.settings" (first .)) (first .).Values.extraEnv (last .)) -}}
+{{- $context := first . -}}
+{{- $kafka := $context.Values.listeners.kafka -}}
+{{- $isExternal := eq (last .) "external" -}}
+{{- $name := ternary "EXTERNAL" $kafka.protocol $isExternal -}}
+{{- $port := ternary $context.Values.external.port $kafka.port $isExternal | int -}}
+{{- range include "bayou.setting" (list $context "listeners") | nospace | splitList "," -}}
+{{- if hasSuffix (printf ":%d" $port) . }}{{ $name = splitList ":" . | first }}{{ end -}}
+{{- end -}}
+{{- include "bayou.authenticatesWith" (list (include "bayou.settings" $context) $context.Values.extraEnv $name) -}}
 {{- end -}}
 
 {{/* Whether clients of the Kafka port must authenticate. */}}
 {{- define "bayou.isKafkaSecured" -}}
-{{- include "bayou.authenticates" (list . .Values.listeners.kafka.protocol) -}}
+{{- include "bayou.authenticates" (list . "service") -}}
 {{- end -}}
 
 {{/* The keys of the object store open all records, so they must not be public if the brokers protect the records. */}}
@@ -53,23 +60,21 @@ valueFrom is not known, and does not count.
 {{- end -}}
 {{- end -}}
 
-{{/* Takes (context, name of the values, listener name). A load balancer is often reachable from the internet. */}}
+{{/* Takes (context, name of the values). A load balancer is often reachable from the internet. */}}
 {{- define "bayou.checkLoadBalancer" -}}
 {{- $context := first . -}}
 {{- $key := index . 1 -}}
 {{- $service := get $context.Values $key -}}
 {{- $ranges := or $service.loadBalancerSourceRanges (get ($service.annotations | default dict) "service.beta.kubernetes.io/load-balancer-source-ranges") -}}
-{{- if and (eq $service.type "LoadBalancer") (not $ranges) (not (include "bayou.authenticates" (list $context (last .)))) -}}
+{{- if and (eq $service.type "LoadBalancer") (not $ranges) (not (include "bayou.authenticates" .)) -}}
 {{- fail (printf "%s.type is LoadBalancer, and Kafka clients need no authentication, so anyone who reaches it could read and delete all topics. Set %s.loadBalancerSourceRanges to the networks of your clients (0.0.0.0/0 allows all), or set listeners.kafka.protocol to SASL_SSL" $key $key) -}}
 {{- end -}}
 {{- end -}}
 
 {{/* With external.enabled, the chart sets listeners even for its default protocol, so brokers cannot tell that the secure one is missing. */}}
 {{- define "bayou.checkAuthenticationKept" -}}
-{{- $isChosen := or (ne .Values.listeners.kafka.protocol "PLAINTEXT") (hasKey .Values.config "listener.security.protocol.map") -}}
-{{- range .Values.extraEnv -}}
-{{- if and (regexMatch "^(BAYOU|KAFKA)_(LISTENERS|LISTENER_SECURITY_PROTOCOL_MAP)$" .name) (or .value .valueFrom) }}{{ $isChosen = true }}{{ end -}}
-{{- end -}}
+{{- $isSet := or (include "bayou.setting" (list . "listeners")) (include "bayou.setting" (list . "listener.security.protocol.map")) -}}
+{{- $isChosen := or (ne .Values.listeners.kafka.protocol "PLAINTEXT") $isSet -}}
 {{- if and .Values.external.enabled (not $isChosen) -}}
 {{- $file := include "bayou.runningSettings" . -}}
 {{- $env := include "bayou.runningEnv" . | fromJsonArray -}}
