@@ -66,8 +66,8 @@ async function pairIn(world: VirtualWorld, run: Run, [sources, targets]: readonl
 export type Pair = Awaited<ReturnType<typeof pairIn>>
 
 /** `brokers`: those of the source and of the target. */
-export async function withPair<T>(steps: (pair: Pair) => Promise<T>, { brokers = [1, 1], python = null } = {}): Promise<T> {
-  const world = new VirtualWorld(1, python)
+export async function withPair<T>(steps: (pair: Pair) => Promise<T>, { brokers = [1, 1], python = null, seed = 1 } = {}): Promise<T> {
+  const world = new VirtualWorld(seed, python)
   const run = new Run(world, 2)
   const result = await world.run(async () => {
     try {

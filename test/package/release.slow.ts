@@ -41,7 +41,7 @@ test('a new, changed or staged file is refused, and an ignored one is not', asyn
   assert.deepEqual(problemsOf(cwd), [])
   await git(cwd, 'config', 'status.showUntrackedFiles', 'no')
   writeFileSync(join(cwd, 'notes.txt'), '')
-  assertRefused(cwd, /not committed:\n\?\? notes\.txt$/, untested)
+  assertRefused(cwd, /not committed:\n\?\? notes\.txt$/)
   await git(cwd, 'add', '.')
   edit(join(cwd, 'CHANGELOG.md'), /$/, 'More.\n')
   assertRefused(cwd, /not committed:\n M CHANGELOG\.md\nA +notes\.txt$/, untested)
@@ -74,7 +74,7 @@ test('versions that differ are refused, and so is a changelog without a date', a
     await commitAsTested(cwd)
     await git(cwd, 'tag', '--force', tag)
     assertRefused(cwd, reason)
-    await git(cwd, 'reset', '--hard', 'HEAD~')
+    await git(cwd, 'reset', '--hard', 'HEAD~2')
   }
 })
 

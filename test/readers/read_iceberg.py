@@ -37,7 +37,7 @@ def text(value):
 
 def rows(batches):
     # PyIceberg shows null headers as an empty list.
-    found = [{**row, "headers": row["headers"] or []} for batch in batches for row in batch.to_pylist()]
+    found = [{**row, "headers": row["headers"] or []} if "headers" in row else row for batch in batches for row in batch.to_pylist()]
     return sorted(json.dumps(row, default=text, sort_keys=True) for row in found)
 
 

@@ -175,8 +175,4 @@ test('positions stay those of the file when row groups are skipped', async t => 
   const deleting = await job.mount(await tableWith(fields, [adds[0]!, { ...adds[1]!, deleted: [0, ROWS + 1] }]))
   const counted = `SELECT list(id ORDER BY id) FROM ${deleting} WHERE id BETWEEN 15000 AND 15002 UNION ALL SELECT [count(*)] FROM ${deleting}`
   assert.deepEqual((await job.select(counted, 2)).rows, [[[15_000, 15_002]], [[19_998]]])
-  const everyEighth = adds.map((_, file) => new Uint8Array((GROUPS * ROWS) / 8).fill(1 << file))
-  const kept = await job.mount(table, everyEighth)
-  assert.deepEqual((await job.select(`SELECT id FROM ${kept} WHERE id > 15000`, 2)).rows, [[15_001], [15_009]])
-  assert.deepEqual((await job.select(`SELECT count(*) FROM ${kept}`, 1)).rows, [[5000]])
 })

@@ -216,10 +216,11 @@ clusterTest(
     await cluster.pass(1_200_000)
     assert.deepEqual(a.requests, [])
     assert.equal(await a.member.admit(cluster.env.clock.monotonic()), true)
-    assert.equal(a.requests.length, 1)
+    // After a long pause, it also asks whether the next entry may have been trimmed.
+    assert.equal(a.requests.length, 2)
     assert.equal(a.member.admit(cluster.env.clock.monotonic()), null)
     await cluster.pass(11_000)
-    assert.equal(a.requests.length, 6)
+    assert.equal(a.requests.length, 7)
     assert.deepEqual(await keysOf(cluster.store, 'meta/brokers/'), [])
   },
 )
