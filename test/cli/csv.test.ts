@@ -150,6 +150,28 @@ test('a word before a date is dropped only if it is a weekday, and account codes
   assert.equal(await column(['1899/12/30', '9999/12/31', '31.12.4712']), '"1899-12-30" "9999-12-31" "4712-12-31"')
 })
 
+test('account codes that end in four digits are no dates', async () => {
+  for (const cell of ['10-20-5100', '15.02.6100', '11/20/1034']) assert.equal(await column([cell]), `"${cell}"`)
+  assert.equal(await column(['14 Oct 1066', '31.12.3000', '01/01/0001']), '"1066-10-14" "3000-12-31" "0001-01-01"')
+})
+
+test('a word that only ends in "version" does not make numbers text', async () => {
+  for (const name of ['extraversion', 'risk_aversion', 'riskAversion', 'DIVERSION_RATE', 'InversionHeight', 'mean reversion'])
+    assert.deepEqual(await read(`${name}\n3.50\n`), [`{"${name}":3.50}`])
+  for (const name of ['javaVersion', 'firmwareversion', 'MINVERSION', 'os_version', 'release'])
+    assert.deepEqual(await read(`${name}\n1.10\n`), [`{"${name}":"1.10"}`])
+})
+
+test('a column that shows a decimal comma keeps it beside one with a decimal point', async () => {
+  for (const file of ['a;b\n1.200,50;-23.5505\n', 'a\tb\n1200,50\t-23.5505\n9,05\t1\n'])
+    assert.equal((await read(file))[0], '{"a":1200.50,"b":-23.5505}')
+  assert.equal((await read('a\tb\tc\n9,05\t0.5\t2,3\n'))[0], '{"a":9.05,"b":0.5,"c":"2,3"}')
+  assert.equal((await read('a\tb\n1,000\t0.5\n12,50\t1\n'))[0], '{"a":"1,000","b":0.5}')
+  assert.equal((await read('a,b\n"9,05",0.5\n'))[0], '{"a":"9,05","b":0.5}')
+  await assert.rejects(read('a;b;c\n9,05;0.5;1.234\n'), /column c, the separator in "1.234"/)
+  await assert.rejects(read('a;b;c\n9,05;0.5;2,3\n'), /column c, "2,3" in line 2 has a decimal comma, but/)
+})
+
 test('a plus sign does not turn a thousands separator into a decimal mark', async () => {
   for (const file of ['a\tb\n+1,234\t45,125\n', 'a;b\n+1.234;45.125\n'])
     await assert.rejects(read(file), /column a, the separator in "\+1.234" in line 2 could be/)

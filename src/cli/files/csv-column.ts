@@ -24,6 +24,8 @@ export type Place = (line: number) => string
 /** Text is explained if most of this many first cells are something else. */
 const COUNTED_CELLS = 1000
 const NULL_HINT = 'If that marks a missing value, name it with --null'
+/** Names such as `appversion`, but not words such as `conversion` and `aversion`. */
+const VERSION = /(?<!con|extr[ao]|intro|(?<![a-z])(?:a|di|in|re))version|^release$/i
 
 export class CsvColumn {
   readonly name: string
@@ -39,7 +41,7 @@ export class CsvColumn {
     /** The readings that are left differ on it. */
     ambiguous?: string
     shortYear?: string
-    /** It is no list of whole numbers, as `1.200,5` and `9,05` are not, but `2,3` may be. */
+    /** It is no list of whole numbers, as `1.200,5` and `9,05` are not, but `2,3` may be. `1,000` may be a whole number. */
     decimalComma?: string
     /** It ruled out the last reading. */
     odd?: string
@@ -66,7 +68,7 @@ export class CsvColumn {
     this.#label = `${JSON.stringify(name)}:`
     this.#nulls = nulls
     this.#isKey = name === keyColumn
-    this.#isVersion = /(?<!con)version|^release$/i.test(name)
+    this.#isVersion = VERSION.test(name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' '))
   }
 
   get type(): ColumnType {
@@ -143,7 +145,7 @@ export class CsvColumn {
     else if (text.length > 3) this.grouped ??= { separator: text.includes(',') ? ',' : '.', cell: here() }
     if (!text.includes(',')) return
     this.hasAmounts ||= /,\d\d/.test(text)
-    if (!/^-?\d+,(0|[1-9]\d*)$/.test(text)) this.first.decimalComma ??= here()
+    if (!/^-?(\d+,(0|[1-9]\d*)|[1-9]\d{0,2},\d{3})$/.test(text)) this.first.decimalComma ??= here()
   }
 }
 
@@ -151,7 +153,7 @@ export class CsvColumn {
 export function settleTypes(columns: readonly CsvColumn[], files: readonly Syntax[], options: TypeOptions): void {
   const filled = columns.filter(({ first }) => first.value !== undefined)
   const ofType = (type: ColumnType): CsvColumn[] => filled.filter(column => column.type === type)
-  if (options.decimal === undefined) settleNumbers(ofType('number'), markOf(ofType('number'), files, columns.length))
+  if (options.decimal === undefined) settleNumbers(ofType('number'), files, columns.length)
   if (options.dateOrder === undefined) settleDates(ofType('date'))
 }
 
@@ -165,8 +167,12 @@ function refuseNumbers({ name }: CsvColumn, problem: string): never {
   throw invalid(`in the column ${name}, ${problem}`, hint)
 }
 
-function settleNumbers(columns: readonly CsvColumn[], mark: DecimalMark): void {
+function settleNumbers(columns: readonly CsvColumn[], files: readonly Syntax[], width: number): void {
+  const mark = markOf(columns, files, width)
+  const isBetweenCommas = files.some(({ delimiter }) => delimiter === ',')
   for (const column of columns) {
+    // Amounts with a decimal comma may stand beside coordinates with a point.
+    if (!isBetweenCommas && column.readings[0] === numbers[','] && column.first.decimalComma !== undefined) continue
     column.readings = column.readings.filter(other => other === numbers[mark])
     if (column.readings.length === 0) column.first.odd = column.first.telling!
     else if (column.grouped && column.grouped.separator !== mark)
@@ -174,15 +180,16 @@ function settleNumbers(columns: readonly CsvColumn[], mark: DecimalMark): void {
   }
 }
 
-/** Returns the decimal mark of the whole input. */
+/** Returns the decimal mark of the input. */
 function markOf(columns: readonly CsvColumn[], files: readonly Syntax[], width: number): DecimalMark {
   const delimiters = new Set(files.map(({ delimiter }) => delimiter))
   const [dots, commas] = [showing(columns, numbers['.']), showing(columns, numbers[','])]
   const open = columns.filter(({ first, readings }) => first.ambiguous !== undefined && readings.length > 1)
   const refuseAny = ([column]: readonly CsvColumn[]): void =>
     column && refuseNumbers(column, `the separator in ${column.first.ambiguous} could be a decimal or a thousands separator`)
-  if (dots[0] !== undefined && commas[0] !== undefined && delimiters.has(';'))
-    refuseNumbers(commas[0], `${commas[0].first.telling} has a decimal comma, but ${dots[0].first.telling} has a decimal point`)
+  const list = commas.find(({ first }) => first.decimalComma === undefined || delimiters.has(','))
+  if (dots[0] !== undefined && list !== undefined && delimiters.has(';'))
+    refuseNumbers(list, `${list.first.telling} has a decimal comma, but ${dots[0].first.telling} has a decimal point`)
   const [hasPoint, hasComma] = [dots.length > 0, commas.some(({ first }) => first.decimalComma !== undefined)]
   // R writes no thousands separators.
   const isFromR = files.every(file => file.isFromR && file.delimiter !== ',')

@@ -59,8 +59,6 @@ function dateReading(order: DateOrder): Reading {
     // Versions look like 1.2.10 and 2024.1.5.
     if (first === undefined || (separator === '.' && third.length < 4 && Math.min(first.length, second.length, third.length) < 2))
       return null
-    // Account codes look like 4000.10.01. Years such as 9999 stand for an open end.
-    if (/^\d{4}/.test(first) && !/^(1[6-9]|2[01]|\d999|0001)/.test(first)) return null
     // `10:00-11:00` is more likely a range than a time with an offset.
     if (seconds === undefined && zone.startsWith('-')) return null
     const isYearFirst = /^\d{4}/.test(first) || (order === 'ymd' && third.length < 4)
@@ -71,6 +69,8 @@ function dateReading(order: DateOrder): Reading {
     const hours = half === undefined || Number(hour) > 12 ? hour : (Number(hour) % 12) + (/p/i.test(half) ? 12 : 0)
     const clock = hours === undefined ? '' : ` ${padded(hours)}:${minute}${seconds ?? ':00'}${zone}`
     const iso = `${year}-${padded(month)}-${padded(partOf('d'))}${clock}`
+    // Account codes look like 4000.10.01 and 10-20-5100. Dates such as 9999-01-01 and 4712-12-31 stand for an open end.
+    if (/^\d/.test(partOf('m')) && !/^(1[6-9]|2[01]|\d999|0001|\d{4}-12-31)/.test(iso)) return null
     return parseTime(iso, parsed) === null ? null : `"${iso}"`
   }
   return { type: 'date', jsonOf }
