@@ -79,7 +79,7 @@ interface Known extends Pick<JournalState, 'version' | 'commitId'> {
 /** Most entries that a poll reads between two checks of the floor. */
 const entriesPerCheck = 32
 /** On a store that locks keys, the floor is listed if the read that can spare the listing takes longer than this. */
-const witnessWaitMs = 1000
+const witnessWaitMs = 250
 /** Entries that `newestEntries` returns. */
 const entriesKept = 4
 

@@ -90,9 +90,7 @@ for (const [fault, plant] of Object.entries({ ...plants, ...offerPlants, ...roun
     for (let seed = 1; seed <= SEEDS_MAX; seed++) {
       const world = new ClusterWorld(seed, undefined, true)
       plant(world)
-      // As in a search, what a run throws is a violation too.
-      await play(world, script).catch((error: unknown) => world.violations.push(String(error)))
-      mock.reset()
+      await play(world, script).finally(() => mock.reset())
       const [broken] = world.violations
       if (broken === undefined) continue
       assert.deepEqual((await play(new ClusterWorld(seed, undefined, true), script)).violations, [], 'also without the fault')

@@ -301,6 +301,8 @@ for (const [how, delayMs] of Object.entries({
 
 test('trial writes do not overload a store that only just keeps up', async () => {
   const cutOff = await withSeeds(6, async s => {
+    // All brokers have read the journal. With requests this slow, catching up on two entries takes longer than a session.
+    await s.cluster.pass(5000)
     const freeMs = [s.now(), s.now()]
     // Two workers take the requests in order.
     s.gateAll(operation => {
