@@ -127,7 +127,7 @@ export class SimBroker {
   async perform(task: () => Promise<unknown>): Promise<void> {
     this.#tasks++
     await new Promise<void>(resolve => this.process.step(resolve))
-    if (this.serving) await task()
+    if (this.serving) await task().catch((error: unknown) => this.#world.fail(`a task of ${this.name} has thrown ${String(error)}`))
     this.#tasks--
   }
 

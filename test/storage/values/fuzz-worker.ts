@@ -4,6 +4,7 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { valueFieldsOf } from '../../../storage/delta/value-columns.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
+import { listStep } from '../../../storage/values/repeats.ts'
 import { ownerOf } from '../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import { JsonTable } from './support.ts'
@@ -66,7 +67,8 @@ function damaged(text: fc.Arbitrary<string>): fc.Arbitrary<Buffer> {
 function assertColumns(table: JsonTable, documents: readonly Buffer[]): void {
   const columns = table.columns()
   const visit = (fields: readonly ValueField[], object: unknown, prefix: string, row: number): void => {
-    for (const field of fields) {
+    // The elements of lists have no place by row.
+    for (const field of fields.filter(({ name }) => name !== listStep)) {
       const value = (object as Record<string, unknown> | null | undefined)?.[ownerOf(field)!] ?? null
       if (typeof field.type !== 'string') {
         visit(field.type, value, `${prefix}${field.name}.`, row)

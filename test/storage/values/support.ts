@@ -2,6 +2,7 @@
 import { lastOffset } from '../../../protocol/records/batch.ts'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import type { Metadata } from '../../../storage/delta/actions.ts'
+import { digitsOf, isDecimal } from '../../../storage/values/decimal-type.ts'
 import { topicFields } from '../../../storage/delta/schema.ts'
 import { withValueFields } from '../../../storage/delta/value-columns.ts'
 import type { FlushedShard } from '../../../storage/flush/table-position.ts'
@@ -110,6 +111,10 @@ export function levelsIn(file: Uint8Array): Record<string, number[]> {
 function valueAt({ type, words, bytes, starts, ends }: LeafValues, row: number): unknown {
   if (type === 'string') return Buffer.from(bytes.subarray(starts[row], ends[row])).toString()
   if (type === 'boolean') return words[row] !== 0
+  if (isDecimal(type)) {
+    const [low, high] = new BigUint64Array(words.slice(row * 4, row * 4 + 4).buffer)
+    return Number(`${BigInt.asIntN(128, (high! << 64n) | low!)}e-${digitsOf(type).scale}`)
+  }
   const { buffer } = words.slice(row * 2, row * 2 + 2)
   return type === 'double' ? new Float64Array(buffer)[0] : new BigInt64Array(buffer)[0]
 }
