@@ -4,6 +4,7 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { valueFieldsOf } from '../../../storage/delta/value-columns.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
+import { isDecimal } from '../../../storage/values/decimal-type.ts'
 import { listStep } from '../../../storage/values/repeats.ts'
 import { ownerOf } from '../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
@@ -77,6 +78,8 @@ function assertColumns(table: JsonTable, documents: readonly Buffer[]): void {
       const found = columns[prefix + field.name]![row]
       if (found === null) assert.ok(value === null || table.missed.length > 0, `${field.name} is missing in silence`)
       else if (typeof value === 'string') assert.equal(found, value.toWellFormed())
+      // A DECIMAL has no negative zero.
+      else if (isDecimal(field.type)) assert.ok(found === value, `${field.name} is ${String(found)}`)
       else assert.deepEqual(typeof found === 'string' ? JSON.parse(found) : typeof found === 'bigint' ? Number(found) : found, value)
     }
   }
