@@ -191,6 +191,8 @@ test('the figures of bayou cluster agree with its rows', async () => {
 })
 
 test('loaded history nears its retention by its arrival, not by its timestamps', async () => {
+  // A flush stamps its file with the real time.
+  aheadMs = 0
   await cluster.createTopic('history', broker, 1, { 'retention.ms': `${7 * DAY_MS}` })
   await write('history', 300 * DAY_MS)
   await commit('loader', 'history', 0)
