@@ -10,7 +10,7 @@ const listenerSecurity = Object.keys({ ...tlsSettings, ...saslSettings }) as rea
 const ofClientCertificates = /^ssl\.(truststore\.|principal\.)/
 const loopbackUrl = /^http:\/\/(localhost|127\.[\d.]+|\[::1\])(:\d+)?(\/|$)/
 
-/** Whoever sets one of these expects clients to be asked for a password, a token or a certificate, or traffic to be encrypted. */
+/** An operator who sets one of these expects clients to be asked for a password, a token or a certificate, or traffic to be encrypted. */
 const protections =
   /^(sasl\.(users|enabled\.mechanisms|oauthbearer\.jwks\.endpoint\.url)|ssl\.keystore\.(location|certificate\.chain|key))$/
 

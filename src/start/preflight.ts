@@ -94,7 +94,7 @@ function* outsideDefaults({ topics, links }: JournalState, config: Config): Gene
     topic => isAttached(topic) && tableAddress(topic.configs['bayou.attach.table'] ?? '', config.store, [], searched).kind === 'refused',
   )
   if (config['attach.allow'] === '' && outside.length > 0)
-    yield `topics such as ${outside[0]!.name} are attached to tables outside the store. To attach further ones, name their folders in attach.allow`
+    yield `topics such as ${outside[0]!.name} are attached to tables outside the store. To attach more such tables, name their folders in attach.allow`
   const link = links.values().find(({ commandConfig }) => commandConfig !== undefined)
   if (config['link.config.dir'] === '' && link !== undefined)
     yield `the link ${link.name} reads ${link.commandConfig} from the working directory. To create or redirect such links, set link.config.dir`
