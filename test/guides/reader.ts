@@ -40,7 +40,7 @@ interface Program {
 const documentedPorts = [9092, 9093, 9094, 9095, 9644, 9645, 9646, 9647, 9000, 9090, 9443, 7070]
 const startsBroker = /^(?:\w+=\S+ )*(?:npm start|bayou serve)\b/m
 /** Ends a script: the lines after these commands are for another terminal. */
-const keepsRunning = new RegExp(`${startsBroker.source}|^kafka-console-`, 'm')
+const keepsRunning = new RegExp(`${startsBroker.source}|^kafka-console-|^bayou .* --watch$`, 'm')
 const waitMsMax = 180_000
 
 export class Reader {

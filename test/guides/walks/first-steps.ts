@@ -42,7 +42,7 @@ export const walks: Walks = {
     await reader.block('import DeltaTable', { prints: /'country': 'de'/ })
 
     reader.write('bayou.yaml', 'table.value.format: auto\n')
-    await reader.block('# flags')
+    await reader.block('# a flag')
     await reader.inline('bayou config', { prints: /^table\.flush\.interval\.ms +60000/m })
     await reader.block('--processes 3')
     await reader.block('--node-id 3', { joins: true })

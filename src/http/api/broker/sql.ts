@@ -52,9 +52,9 @@ const problems: Record<SqlErrorKind, readonly [status: number, code: string]> = 
 
 export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = {
   async 'POST /sql'(input, context) {
-    const { rows, ...result } = await resultOf(input, context)
+    const result = await resultOf(input, context)
     // The rows are already encoded as JSON. The response contains them as an ordinary list of rows.
-    return { ...result, rows: new EncodedList(rows) as unknown as unknown[][] }
+    return { ...result, rows: new EncodedList(result.rows) as unknown as unknown[][] }
   },
 
   async *'POST /sql/export'({ limit = 2 ** 40, ...input }, context) {
