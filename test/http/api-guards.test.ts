@@ -141,7 +141,9 @@ test('a client that sends its whole body before it reads gets the refusal', asyn
     ['text/plain', `content-length: ${body.length}\r\n\r\n`, 415],
   ] as const) {
     const socket = connect(Number(port), hostname).pause()
-    socket.write(`POST /api/v1/topics/${topic}/records HTTP/1.1\r\nhost: ${host}\r\nconnection: close\r\ncontent-type: ${type}\r\n${length}`)
+    socket.write(
+      `POST /api/v1/topics/${topic}/records HTTP/1.1\r\nhost: ${host}\r\nconnection: close\r\ncontent-type: ${type}\r\n${length}`,
+    )
     assert.ifError(await new Promise(resolve => socket.write(body, resolve)))
     assert.match(await text(socket), new RegExp(`^HTTP/1.1 ${status} `))
   }

@@ -37,5 +37,8 @@ test('a host that has not joined passes its health check, but another one gets t
   const put = async (): Promise<number> => (await fetch(`http://${address}/lake/key`, { method: 'PUT', body: 'x' })).status
   await eventually('nginx', () => put().catch(() => null), 20_000)
   for (let i = 0; i < 12; i++) assert.equal(await put(), 200)
-  assert.deepEqual([...served].sort(), [1, 3, 4])
+  assert.deepEqual(
+    [...served].sort((a, b) => a - b),
+    [1, 3, 4],
+  )
 })

@@ -57,18 +57,18 @@ async function scene(t: TestContext, flags: Flags = {}) {
     shard,
     create,
     connect: () => broker.connect(),
-    async write(name: string): Promise<void> {
+    write: async (name: string): Promise<void> => {
       await produceOk(await broker.connect(), { name }, batchOf([{ value: randomBytes(10_000) }]))
       const led = await shard(name)
       await eventually('the resumption of the table', () => led.phase === 'flushing')
       await led.flushForRead()
     },
-    async restart(next: Flags = {}): Promise<void> {
+    restart: async (next: Flags = {}): Promise<void> => {
       await broker.stop()
       broker = await cluster.add(0, next)
     },
     /** Stops the broker, and leaves the record of the topic as 0.10.0 has it. */
-    async forget(): Promise<void> {
+    forget: async (): Promise<void> => {
       const { id, configs } = topic('t')
       await broker.stop()
       const journal = await Journal.open(store, realEnv)
@@ -76,7 +76,7 @@ async function scene(t: TestContext, flags: Flags = {}) {
       await journal.close()
     },
     /** Waits until clients see the retention, and checks that the leader applies it. */
-    async hasRetention(name: string, ms: number): Promise<void> {
+    hasRetention: async (name: string, ms: number): Promise<void> => {
       const resources = [{ resourceType: 2, resourceName: name, configurationKeys: ['retention.ms'] }]
       const client = await broker.connect()
       const shown = async () => (await client.send(DescribeConfigs, 4, { resources })).results[0]!.configs[0]!.value

@@ -79,7 +79,7 @@ function assertColumns(table: JsonTable, documents: readonly Buffer[]): void {
       if (found === null) assert.ok(value === null || table.missed.length > 0, `${field.name} is missing in silence`)
       else if (typeof value === 'string') assert.equal(found, value.toWellFormed())
       // A DECIMAL has no negative zero.
-      else if (isDecimal(field.type)) assert.ok(found === value, `${field.name} is ${String(found)}`)
+      else if (isDecimal(field.type)) assert.ok(found === value, field.name)
       else assert.deepEqual(typeof found === 'string' ? JSON.parse(found) : typeof found === 'bigint' ? Number(found) : found, value)
     }
   }
