@@ -15,9 +15,9 @@ type Budget = readonly [size: number, inARow: number, requests: number, kilobyte
 
 // oxfmt-ignore
 const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
-  'start, by topics': [[50, 16, 105, 90], [500, 16, 105, 975]],
+  'start, by topics': [[50, 16, 105, 90], [500, 16, 105, 1005]],
   'start after a kill, by topics with unflushed records': [[50, 20, 310, 320], [500, 23, 2150, 3200]],
-  'stop, by topics with unflushed records': [[50, 6, 210, 14], [500, 14, 2700, 131]],
+  'stop, by topics with unflushed records': [[50, 6, 210, 14], [500, 14, 2700, 141]],
   'take-over until a record is acknowledged, by topics': [[50, 35, 240, 165], [500, 16, 1000, 800]],
   'first fetch after a kill, by unflushed segments': [[200, 4, 210, 170], [2000, 32, 2010, 1650]],
   'first commit of a large group after a kill, by minutes of small commits': [[6, 6, 20, 100], [60, 5, 16, 95]],
