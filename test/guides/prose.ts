@@ -23,7 +23,7 @@ export interface SettingQuote extends Quote {
 /** The commands of flags that stand alone. All other such flags must be those of a command of `bayou`. */
 const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   'docs/CLUSTERS.md': { 'kafka-topics': /^--replica-assignment/, 'kafka-reassign-partitions': /^--(generate|cancel|verify|throttle)/ },
-  'docs/KUBERNETES.md': { 'helm template': /^/ },
+  'docs/KUBERNETES.md': { 'helm upgrade': /^--reuse-values/, 'helm template': /^/ },
   'docs/UPGRADING.md': { 'helm template': /^--set/ },
   'docs/EMBEDDING.md': { node: /^--no-osr/ },
   'docs/LOG-MESSAGES.md': { 'kafka-configs': /^--delete-config/ },
@@ -32,7 +32,7 @@ const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
     'node test/simulation/main.ts': /^--mode/,
     'node test/chaos/main.ts': /^--(minutes|recovery-seconds)/,
     'node test/reference/main.ts': /^--(jobs|targets|compare)/,
-    'node .ci/main.ts': /^--(all|without-data|cause)$/,
+    'node .ci/main.ts': /^--(all|without-data|report)$/,
     'node test/living/main.ts': /^--(all-readers|all-cases|transactions|overtaken|overwriting)$/,
     'node test/failover/main.ts': /^/,
   },

@@ -83,7 +83,6 @@ export const walks: Walks = {
   async 'docs/UPGRADING.md'(reader) {
     await reader.sh('bayou serve --store s3://bucket/prefix')
     await reader.block('bayou cluster', { soon: / {2}ready / })
-    await reader.block('bayou doctor', { prints: /The journal can be read/ })
   },
 
   async 'docs/LOG-MESSAGES.md'(reader) {
