@@ -28,9 +28,16 @@ export async function exitCodeOf(
   }
 }
 
-export function errorText({ message, code, hint = hints[code] }: ApiError, json: boolean): string {
+export function errorText({ message, code, hint = hints[code], suggestions }: ApiError, json: boolean): string {
   // DuckDB quotes the line of the statement, with a mark below the fault.
-  const problem = code === 'INVALID_SQL' ? `bayou: ${message}`.replaceAll('\t', ' ').split(/\r?\n/) : [`bayou: ${message}`]
-  const lines = json ? [JSON.stringify({ error: message, code, hint })] : [...problem, ...(hint === undefined ? [] : [hint])]
+  const problem = code === 'INVALID_SQL' || code === 'INCOMPLETE' ? linesOf(`bayou: ${message}`) : [`bayou: ${message}`]
+  const advice = [...suggestions.flatMap(({ label, sql }) => [`${label}:`, ...linesOf(`  ${sql}`)]), ...(hint === undefined ? [] : [hint])]
+  const lines = json
+    ? [JSON.stringify({ error: message, code, hint, ...(suggestions.length > 0 && { suggestions }) })]
+    : [...problem, ...advice]
   return `${lines.map(printable).join('\n')}\n`
+}
+
+function linesOf(text: string): string[] {
+  return text.replaceAll('\t', ' ').split(/\r?\n/)
 }

@@ -1,10 +1,18 @@
 /** The errors of SQL queries. The child process of a query throws these, too. */
 
+/** A whole statement to run instead of a refused one. */
+export interface Suggestion {
+  readonly label: string
+  readonly sql: string
+}
+
 export type SqlErrorKind =
   /** DuckDB has refused the statement, or the statement is no query. */
   | 'invalid'
   /** A table has something that SQL cannot read. */
   | 'unsupported'
+  /** The result is known to lack rows or values, or a name in the statement is ambiguous. */
+  | 'incomplete'
   | 'timeout'
   | 'memory'
   | 'scan'
@@ -23,11 +31,13 @@ export class SqlError extends Error {
   readonly kind: SqlErrorKind
   /** What the user can do about the error. */
   readonly hint: string | undefined
+  readonly suggestions: readonly Suggestion[]
 
-  constructor(kind: SqlErrorKind, message: string, hint?: string) {
+  constructor(kind: SqlErrorKind, message: string, hint?: string, suggestions: readonly Suggestion[] = []) {
     super(message)
     this.kind = kind
     this.hint = hint
+    this.suggestions = suggestions
   }
 }
 

@@ -11,6 +11,7 @@ import type { TopicId } from '../../storage/types.ts'
 import { resultPath } from './calls.ts'
 import type { Column, Inspection, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
+import type { Suggestion } from './errors.ts'
 import { withMessageFields } from './fields/message-fields.ts'
 import type { WarningCode } from './fields/message-fields.ts'
 import { topicViewOf } from './fields/topic-view.ts'
@@ -28,6 +29,8 @@ export interface Query {
   readonly sql: string
   readonly sinceMs: number | null
   readonly limit: number
+  /** Whether lacks are only warnings. Absent if the caller has no such choice, as in an erasure. */
+  readonly allowIncomplete?: boolean
   /** Takes the rows of a result that is too large for `Answer.rows`. Without it, such a result is cut. */
   readonly file?: ResultFile | undefined
   /** For the broker's own statements: views that add to or replace the usual ones, by the first part of a table name. */
@@ -53,7 +56,11 @@ export interface Answer {
   readonly rows: string[]
   readonly truncated: boolean
   readonly tables: { name: string; version: number | null; files: number; bytes: number }[]
+  /** Advice, and remarks that do not make the result wrong. */
   readonly warnings: string[]
+  /** What the result is known to lack, each with its remedy. */
+  readonly lacks: string[]
+  readonly suggestions: Suggestion[]
   readonly warningCodes: ReadonlySet<WarningCode>
 }
 
@@ -111,6 +118,8 @@ async function answer(
 ): Promise<Answer> {
   for (const source of sources.values()) source.rows = await job.mount(source.table)
   const warnings: string[] = []
+  const lacks: string[] = []
+  const suggestions: Suggestion[] = []
   const warningCodes = new Set<WarningCode>()
   const definitions: string[] = []
   const renames: Rename[] = []
@@ -119,12 +128,13 @@ async function answer(
     const { view, topic } = name
     const { rows: all, table, current } = sources.get(topic.id)!
     const formats = topics.formatsOf(topic)
-    const common = { job, topic, table, columnNames: inspection.columnNames, warnings }
+    const common = { job, topic, table, columnNames: inspection.columnNames, warnings, lacks }
     const ofMaintained = { ...common, id: `bayou current ${index}`, limits: topics.stepLimits, values: formats.values }
     const maintained = (await view.maintained?.({ ...ofMaintained, layouts: topics.layouts, current: current ?? null })) ?? null
     const rows = maintained?.records ?? view.narrow?.(all, table) ?? all
     const isCut = sinceMs !== null && view.takesSince(topic)
-    if (sinceMs !== null && !isCut) warnings.push(`"since" does not apply to ${name.path.join('.')}: all its rows count.`)
+    if (sinceMs !== null && !isCut)
+      lacks.push(`"since" does not apply to ${name.path.join('.')}: all its rows count. Leave it out, and filter with WHERE.`)
     const source = { topic, fields: table.fields, metadata: table.state?.metadata ?? null }
     const covered = isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows
     const selectFrom = (relation: string): string => view.select(source, relation)
@@ -154,7 +164,7 @@ async function answer(
     version: table.version,
     ...job.readOf(table, current),
   }))
-  return { columns, rows, truncated: cutAt !== null, tables, warnings, warningCodes }
+  return { columns, rows, truncated: cutAt !== null, tables, warnings, lacks, suggestions, warningCodes }
 }
 
 function ofMaintainedRows(view: TopicView, { columns, files }: MaintainedRows): TopicView {

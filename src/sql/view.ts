@@ -27,6 +27,8 @@ export interface MaintainedTopic {
   readonly columnNames: readonly string[]
   /** The warnings of the answer, to which a view may add. */
   readonly warnings: string[]
+  /** What the answer is known to lack, each with its remedy. An entry refuses the query. */
+  readonly lacks: string[]
   /** A name that is unique within the job. */
   readonly id: string
   /** The state of the topic's current-state table, no newer than `table`. Null if there is no such table. */

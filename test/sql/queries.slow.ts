@@ -252,7 +252,7 @@ describe('queries', { concurrency: 2 }, () => {
       await added('lake/mapped', 'p2=x/b.parquet', recent, { partitionValues: { p2: null, p3: '' } }),
       await added('lake/mapped', 'a.parquet', old, { partitionValues: { p2: '2026-01-02', p3: "'); --" }, deletionVector }),
     ])
-    const { rows, warnings } = await api.call('POST /sql', { sql: 'FROM mapped ORDER BY 1', since: 5 })
+    const { rows, warnings } = await api.call('POST /sql', { sql: 'FROM mapped ORDER BY 1', since: 5, allowIncomplete: true })
     assert.deepEqual(rows, [
       [1, '2026-01-02', "'); --", [{ 'b"': 'b', new: null }, null], null],
       [9, null, null, [{ 'b"': null, new: 6 }], { k: { v: 8 } }],

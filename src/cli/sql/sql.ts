@@ -23,6 +23,7 @@ interface SqlOptions {
   readonly file?: string
   readonly since?: number
   readonly limit?: number
+  readonly allowIncomplete?: boolean
   readonly csv?: boolean
   readonly spreadsheet?: boolean
 }
@@ -40,6 +41,7 @@ export function sql(command: Command, cli: Cli): void {
       since,
     )
     .option('--limit <rows>', 'maximum number of rows to print (default: all; 1000 on a terminal)', limit)
+    .option('--allow-incomplete', 'print a result that is known to be incomplete, with warnings, instead of failing')
     .addOption(new Option('--csv', 'print CSV (default: on when the output is a pipe or a file)').conflicts('json'))
     .addOption(
       new Option('--spreadsheet', 'print CSV for spreadsheets, with text escaped so that it cannot run as a formula').conflicts('json'),
@@ -66,7 +68,7 @@ async function run(session: Session, options: SqlOptions, argument: string | und
   if (statement.trim() === '') throw usageError('no SQL statement was given', 'For example: bayou sql "SELECT count(*) FROM orders"')
   const { signal } = terminal.closed
   terminal.progress(() => 'Running the query; press Ctrl-C to cancel')
-  const query = { sql: statement, since: options.since, limit: options.limit }
+  const query = { sql: statement, since: options.since, limit: options.limit, allowIncomplete: options.allowIncomplete }
   const printed = await (terminal.isTerminal ? showResult : exportResult)(session, query, options).catch((error: unknown) => {
     if (!signal.aborted) throw error
   })

@@ -39,6 +39,7 @@ import { openTable, withTopic } from './tables.ts'
 const problems: Record<SqlErrorKind, readonly [status: number, code: string]> = {
   invalid: [400, 'INVALID_SQL'],
   unsupported: [400, 'TABLE_NOT_READABLE'],
+  incomplete: [422, 'INCOMPLETE'],
   timeout: [422, 'SQL_TIME_LIMIT'],
   memory: [422, 'SQL_MEMORY_LIMIT'],
   scan: [422, 'SQL_SCAN_LIMIT'],
@@ -49,6 +50,8 @@ const problems: Record<SqlErrorKind, readonly [status: number, code: string]> = 
   failed: [500, 'SQL_FAILED'],
   crashed: [500, 'SQL_FAILED'],
 }
+
+const WAY_OUT = 'To get the result anyway, add --allow-incomplete, or allowIncomplete in the API.'
 
 export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = {
   async 'POST /sql'(input, context) {
@@ -94,15 +97,15 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
 }
 
 async function resultOf(
-  { sql, since, limit }: Checked<'POST /sql'>,
+  { sql, since, limit, allowIncomplete = false }: Checked<'POST /sql'>,
   context: BrokerContext,
   file?: ResultFile,
-): Promise<Omit<Answer, 'warningCodes'> & { elapsedMs: number }> {
+): Promise<Omit<Answer, 'warningCodes' | 'lacks' | 'suggestions'> & { elapsedMs: number }> {
   const startMs = context.clock.monotonic()
-  const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since), file }
-  const [long, { warningCodes: _, ...answer }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
-  answer.warnings.push(...answer.tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
-  return { ...answer, elapsedMs: Math.round(context.clock.monotonic() - startMs) }
+  const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since), file, allowIncomplete }
+  const [long, { columns, rows, truncated, tables, warnings }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
+  warnings.push(...tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
+  return { columns, rows, truncated, tables, warnings, elapsedMs: Math.round(context.clock.monotonic() - startMs) }
 }
 
 /**
@@ -113,6 +116,7 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
   const { parts, caller } = context
   const { broker, stopping } = parts
   const warnings: string[] = []
+  const lacks: string[] = []
   const found: TopicRecord[] = []
   const topicsOf = (openEarly: Topics['open']): Topics => ({
     stepLimits: stepLimitsOf(broker.config),
@@ -159,7 +163,11 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
   try {
     const answer = await parts.sql.run(work, context.signal, caller.holder)
     warnings.push(...(await failureWarnings(chainOf(found, broker), context)).values())
-    return { ...answer, warnings: [...new Set([...warnings.map(hidingSources(found, context)), ...answer.warnings])] }
+    const hidden = hidingSources(found, context)
+    const all = [...new Set([...lacks.map(hidden), ...answer.lacks])]
+    if (all.length > 0 && query.allowIncomplete !== true)
+      throw new SqlError('incomplete', all.join('\n'), query.allowIncomplete === false ? WAY_OUT : undefined, answer.suggestions)
+    return { ...answer, warnings: [...new Set([...all, ...warnings.map(hidden), ...answer.warnings])] }
   } catch (error) {
     if (error instanceof SqlError && ['failed', 'crashed'].includes(error.kind)) broker.log.warn({ err: error }, 'an SQL query has failed')
     throw apiErrorOf(error)
@@ -216,7 +224,7 @@ function checkEarlierRows(topic: TopicRecord, { caller }: BrokerContext): string
 }
 
 export function apiErrorOf(error: unknown): unknown {
-  if (error instanceof SqlError) return new ApiError(...problems[error.kind], error.message, error.hint)
+  if (error instanceof SqlError) return new ApiError(...problems[error.kind], error.message, error.hint, error.suggestions)
   if (!(error instanceof StoreError || error instanceof DeltaError || error instanceof FileGoneError)) return error
   const status = error instanceof DeltaError && (error.kind === 'unsupported' || error.kind === 'invalid') ? 400 : 503
   return new ApiError(status, 'TABLE_NOT_READABLE', `a table cannot be read: ${error.message}`)

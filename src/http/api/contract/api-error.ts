@@ -1,5 +1,5 @@
 /** The error that every operation throws. The file has no runtime imports, so that browsers can use it. */
-import type { Problem } from './route.ts'
+import type { Problem, Suggestion } from './route.ts'
 
 /** Default hints by error code. They name API paths, so the console and the command line do not show them. */
 export const pathHints: Readonly<Record<string, string>> = {
@@ -14,16 +14,19 @@ export class ApiError extends Error {
   readonly status: number
   readonly code: string
   readonly hint: string | undefined
+  readonly suggestions: readonly Suggestion[]
 
-  constructor(status: number, code: string, message: string, hint?: string) {
+  constructor(status: number, code: string, message: string, hint?: string, suggestions: readonly Suggestion[] = []) {
     super(message)
     this.status = status
     this.code = code
     this.hint = hint
+    this.suggestions = suggestions
   }
 
   get problem(): Problem {
     const hint = this.hint ?? pathHints[this.code]
-    return { error: this.message, code: this.code, ...(hint !== undefined && { hint }) }
+    const suggestions = [...this.suggestions]
+    return { error: this.message, code: this.code, ...(hint !== undefined && { hint }), ...(suggestions.length > 0 && { suggestions }) }
   }
 }

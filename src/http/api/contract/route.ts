@@ -41,5 +41,10 @@ export const problem = z.object({
   error: z.string(),
   code: z.string().describe('A Kafka error name, or an API-specific code such as INVALID_INPUT.'),
   hint: z.string().optional().describe('Suggested next step.'),
+  suggestions: z
+    .array(z.object({ label: z.string(), sql: z.string() }))
+    .optional()
+    .describe('Whole statements to run instead of a refused one.'),
 })
 export type Problem = z.infer<typeof problem>
+export type Suggestion = NonNullable<Problem['suggestions']>[number]

@@ -36,6 +36,10 @@ const statement = z.strictObject({
     .max(statementLengthMax, { error: 'the statement must be at most 100,000 characters long' })
     .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' }),
   since: time.optional().describe('Include only records at or after this timestamp: Unix milliseconds, or ISO 8601 with a time zone.'),
+  allowIncomplete: z
+    .boolean()
+    .optional()
+    .describe('Return a result that is known to be incomplete, with warnings, instead of the error INCOMPLETE.'),
 })
 
 export const sqlRoutes = {
