@@ -2,6 +2,7 @@
 import { templateColumn } from '../parquet/format/typed-chunks.ts'
 import type { DeltaField, DeltaType } from '../parquet/foreign/json-text.ts'
 import { isWidening } from '../parquet/foreign/type-widening.ts'
+import { sqlTypeIn } from '../values/sql-types.ts'
 import { fieldName } from '../values/value-fields.ts'
 import type { Metadata } from './actions.ts'
 import { DeltaError } from './errors.ts'
@@ -25,6 +26,7 @@ export function messageFieldsOf({ schemaString }: Metadata): DeltaField[] {
 export function fieldOf(field: Partial<SchemaField> | null, column: string, depth: number, hasIds = false): DeltaField {
   if (typeof field?.name !== 'string') throw new DeltaError('corrupt', `the column "${column}" has a field without a name`)
   const owner = statedOwner(field)
+  const sqlType = sqlTypeIn(field.metadata)
   const changes = field.metadata?.['delta.typeChanges']
   assertWidenings(changes, column)
   const physical = field.metadata?.['delta.columnMapping.physicalName']
@@ -35,6 +37,7 @@ export function fieldOf(field: Partial<SchemaField> | null, column: string, dept
     ...(hasIds && typeof id === 'number' && { id }),
     type: typeOf(field.type, column, depth, hasIds),
     ...(owner !== null && { owner }),
+    ...(sqlType && { sqlType }),
     ...(Array.isArray(changes) && changes.length > 0 && { hasTypeChanges: true }),
   }
 }

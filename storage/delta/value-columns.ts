@@ -3,6 +3,7 @@ import { parsedString } from '../values/json/json-syntax.ts'
 import { parsedDecimalType } from '../values/decimal-type.ts'
 import type { PlainType } from '../values/leaf-column.ts'
 import { isRepeatedStep, listStep, mapStep } from '../values/repeats.ts'
+import { joinedSqlType, sqlTypeIn, sqlTypeKey } from '../values/sql-types.ts'
 import { groupKind, ownedBy, ownerOf, pathName } from '../values/value-fields.ts'
 import type { ColumnPath, ValueField } from '../values/value-fields.ts'
 import type { Metadata } from './actions.ts'
@@ -122,6 +123,8 @@ function merged(
     const owner = ownerOf(field)
     if (owner !== null && statedOwner(column) === null && ownerOf(valueField(column, declared)) !== owner)
       column = { ...column, metadata: { ...column.metadata, [ownerKey]: JSON.stringify(owner).slice(1, -1) } }
+    const sqlType = joinedSqlType(sqlTypeIn(column.metadata), field.sqlType)
+    if (sqlType !== sqlTypeIn(column.metadata)) column = { ...column, metadata: { ...column.metadata, [sqlTypeKey]: sqlType } }
     if (column === there) continue
     fields.set(name.toLowerCase(), column)
     hasGrown = true
@@ -165,7 +168,8 @@ function mergedType(there: DeltaType | undefined, type: ValueField['type'], wide
 }
 
 function valueField(column: DeltaField, isDeclared: boolean): ValueField {
-  const field: ValueField = { name: column.name, type: valueType(column.type, isDeclared) }
+  const sqlType = sqlTypeIn(column.metadata)
+  const field: ValueField = { name: column.name, type: valueType(column.type, isDeclared), ...(sqlType && { sqlType }) }
   const owner = statedOwner(column)
   return owner !== null ? ownedBy(owner, field) : isDeclared ? { ...field, isDeclared } : field
 }

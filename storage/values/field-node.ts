@@ -3,7 +3,8 @@
  * fills it and which type its values need. A *document* is one message.
  */
 import type { LeafType } from './leaf-column.ts'
-import { listStep, mapStep } from './repeats.ts'
+import { isRepeatedStep, listStep, mapStep } from './repeats.ts'
+import type { SqlType } from './sql-types.ts'
 
 /** The type of a column, down to the next struct, whose fields are columns of their own. */
 export type Shape = LeafType | 'struct' | { readonly element: Shape } | { readonly key: LeafType; readonly value: Shape }
@@ -39,6 +40,11 @@ export class FieldNode {
   wish: LeafType | null = null
   /** A BIGINT column of the table has met a number that only a DOUBLE can hold. */
   hasFraction = false
+  /** The SQL type that the table states, and the one that the column needs for its values in this file too. */
+  tableSqlType: SqlType | undefined = undefined
+  sqlType: SqlType | undefined = undefined
+  /** The file has values that have just the type of the column, such as times with a zone. */
+  hasPlainValues = false
   /** By name in lower case. */
   readonly children = new Map<string, FieldNode>()
   /** The children that have an owner, by its name. */
@@ -55,6 +61,11 @@ export class FieldNode {
     this.type = type
     this.isNew = isNew
     this.leaf = leaf
+  }
+
+  /** The field of a struct that this node belongs to: the node itself, or the outermost list or map around it. */
+  get column(): FieldNode {
+    return this.parent !== null && isRepeatedStep(this.parent.name) ? this.parent.parent!.column : this
   }
 
   /** The element column. Only for a list. */

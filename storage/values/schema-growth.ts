@@ -17,6 +17,8 @@ import type { LeafType } from './leaf-column.ts'
 import { MissedFields } from './missed-fields.ts'
 import type { MissReason } from './missed-fields.ts'
 import { isRepeatedStep, listStep, mapStep } from './repeats.ts'
+import { joinedSqlType } from './sql-types.ts'
+import type { SqlType } from './sql-types.ts'
 import { columnName, groupKind, keyColumn, keyOwner, ownedBy, ownerOf, pathName, schemaColumn, schemaOwner } from './value-fields.ts'
 import type { ColumnPath, ValueField } from './value-fields.ts'
 import { inferredType, joinedType, widestOf } from './wider-types.ts'
@@ -230,6 +232,13 @@ export class ValueSchema {
     return node
   }
 
+  /** Records the SQL type of some values of a node. A column whose values are all `plain` states no type. */
+  noteSqlType({ column }: FieldNode, type: SqlType): void {
+    if (type === 'plain') column.hasPlainValues = true
+    else column.sqlType = joinedSqlType(column.sqlType, type)
+    if (column.hasPlainValues && column.sqlType !== undefined) column.sqlType = 'plain'
+  }
+
   /** Requests another encoding attempt, because earlier rows of the file have values for a column that was added after them. */
   encodeAgain(): void {
     this.#hasLateColumns = !this.#isFixed
@@ -335,8 +344,10 @@ export class ValueSchema {
     this.#isSettled = true
     const maps = growingMaps(this.root, this.leaves.length, this.#columnsMax)
     for (const node of maps.length > 0 ? maps : largestStructs(this.root)) {
-      if (node.isNew) node.wanted = 'string'
-      else {
+      if (node.isNew) {
+        node.wanted = 'string'
+        node.column.sqlType = 'JSON'
+      } else {
         this.#maps.add(node)
         this.#hasNewMaps = true
       }
@@ -347,7 +358,7 @@ export class ValueSchema {
     const fields: ValueField[] = []
     const nextOwners = new Set([...parent.children.values()].flatMap(node => this.#nextOwners.get(node) ?? []))
     for (const node of parent.children.values()) {
-      const { name, isNew, isTaken } = node
+      const { name, isNew, isTaken, sqlType } = node
       const owner = this.#nextOwners.get(node) ?? node.owner
       if (isNew && (nextOwners.has(owner!) || (this.#maps.has(parent) && isKey(parent, owner!)))) continue
       if (isNew && node.main?.wanted != null) continue
@@ -355,8 +366,9 @@ export class ValueSchema {
       const type = isGroup(wanted) ? this.#fieldsOf(node, newOnly) : wanted
       const hasChildren = typeof type !== 'string' && type.length > (isNew && name === mapStep ? 1 : 0)
       // Parquet has no structs without fields. An empty object stays in the template.
-      if (isNew ? isGroup(wanted) && !hasChildren : newOnly && !isTaken && !hasChildren) continue
-      fields.push(owner === null ? { name, type, ...(node.isDeclared && { isDeclared: true }) } : ownedBy(owner, { name, type }))
+      if (isNew ? isGroup(wanted) && !hasChildren : newOnly && !isTaken && !hasChildren && sqlType === node.tableSqlType) continue
+      const field = { name, type, ...(sqlType && { sqlType }) }
+      fields.push(owner === null ? { ...field, ...(node.isDeclared && { isDeclared: true }) } : ownedBy(owner, field))
     }
     return fields
   }
@@ -372,6 +384,8 @@ export class ValueSchema {
       if (isNew && (known === undefined ? !isFree : known.owner !== null && known.owner !== owner)) continue
       const node = known ?? this.#add(parent, name, kind, isNew)
       node.isDeclared ||= field.isDeclared === true
+      node.sqlType = joinedSqlType(node.sqlType, field.sqlType)
+      if (!isNew) node.tableSqlType = node.sqlType
       if (isFree && node.owner === null) this.#own(node, owner, isNew)
       if (typeof type !== 'string' && node.type === kind) this.#load(node, type, isNew)
     }

@@ -1,6 +1,8 @@
 /** The typed columns of a table as plain data, their names, and the fields of messages that they belong to. */
 import type { LeafType } from './leaf-column.ts'
 import { listStep, mapStep } from './repeats.ts'
+import { joinedSqlType } from './sql-types.ts'
+import type { SqlType } from './sql-types.ts'
 
 /**
  * A column, or a field of a struct. Everything is nullable. Lists and maps look like structs, with the steps of their paths as fields
@@ -14,6 +16,7 @@ export interface ValueField {
   readonly field?: string
   /** Another program has added the column, and no field has taken it yet. The letter case of that field may differ. */
   readonly isDeclared?: true
+  readonly sqlType?: SqlType | undefined
 }
 
 /** What a type with these fields is. */
@@ -51,8 +54,8 @@ export function ownerOf({ name, field, isDeclared }: Omit<ValueField, 'type'>): 
 }
 
 /** Returns the column with `owner` recorded as its field. */
-export function ownedBy(owner: string, { name, type }: ValueField): ValueField {
-  return ownerOf({ name }) === owner ? { name, type } : { name, type, field: owner }
+export function ownedBy(owner: string, { name, type, sqlType }: ValueField): ValueField {
+  return { name, type, ...(ownerOf({ name }) !== owner && { field: owner }), ...(sqlType && { sqlType }) }
 }
 
 /** Whether columns of the same name have the same types and fields, and no field would have two columns. */
@@ -88,7 +91,9 @@ function joinedField(known: ValueField, other: ValueField): ValueField {
   const type =
     typeof ours === 'string' || typeof theirs === 'string' || groupKind(ours) !== groupKind(theirs) ? ours : joinedFields(ours, theirs)
   const owner = ownerOf(known) ?? ownerOf(other)
-  return owner === null ? { ...known, type } : ownedBy(owner, { ...known, type })
+  const sqlType = joinedSqlType(known.sqlType, other.sqlType)
+  const joined = { ...known, type, ...(sqlType && { sqlType }) }
+  return owner === null ? joined : ownedBy(owner, joined)
 }
 
 /** `known`: the column with the name of `other`. `owners`: the fields that have a column. */

@@ -8,6 +8,7 @@ import { DataType, Vector } from 'apache-arrow'
 import type { Data } from 'apache-arrow'
 import { parsedDigits } from '../../values/decimal-type.ts'
 import { decimalText } from '../../values/decimals.ts'
+import type { SqlType } from '../../values/sql-types.ts'
 import { ParquetFormatError } from '../errors.ts'
 import { dateText, floatText, timeText, unscaledOf } from './scalar-text.ts'
 import { VariantType, variantReader } from './variant-column.ts'
@@ -24,6 +25,7 @@ export interface DeltaField {
   readonly type: DeltaType
   /** In the table of a topic: the message field whose values this column holds, if the table's schema states one. */
   readonly owner?: string
+  readonly sqlType?: SqlType
   /** Whether the schema records that this field's type, or a type inside its lists and maps, was widened. */
   readonly hasTypeChanges?: boolean
 }

@@ -7,7 +7,6 @@ import { nodesBelow } from '../field-node.ts'
 import type { FieldNode } from '../field-node.ts'
 import type { Layout } from '../layout/layout.ts'
 import type { LeafType } from '../leaf-column.ts'
-import { isRepeatedStep } from '../repeats.ts'
 import { ValueSchema, declaredColumnsMax } from '../schema-growth.ts'
 import { keyParent } from '../schema/schema-readers.ts'
 import type { FileSchemas } from '../schema/schema-readers.ts'
@@ -86,7 +85,7 @@ export function planColumns(options: ColumnPlanOptions): ColumnPlan {
   const vacated = marks.includes(jsonMark) ? [] : schema.vacated(known, options)
   const winners = (options.winners ?? []).filter(({ path }) => schema.find(path)?.isStated === false && !schema.find(path)!.isDeclared)
   const passed = winners.map(({ path }) => schema.find(path)!)
-  const siblings = [...widened.map(columnOf), ...displaced, ...passed].flatMap(siblingsOf)
+  const siblings = [...widened.map(({ column }) => column), ...displaced, ...passed].flatMap(siblingsOf)
   const nanos = passed.flatMap(({ parent, owner }) => parent!.byField.get(`${owner}:nanos`) ?? [])
   const leaving = new Set([...displaced, ...vacated, ...siblings, ...nanos].filter(({ isNew }) => !isNew))
   const numbered = schema.nodes.filter(node => isNumberedFor(node, leaving))
@@ -150,13 +149,6 @@ class Placed {
     const isWaiting = (node: FieldNode): boolean => node.isDeclared || [node, ...nodesBelow(node)].some(({ wish }) => wish !== null)
     return nodes.filter(node => !node.isStated && !isWaiting(node) && (siblings.has(node) || own.find(node.path)?.isStated === true))
   }
-}
-
-/** Returns the struct field that a leaf belongs to: the leaf itself, or the outermost list or map around it. */
-function columnOf(leaf: FieldNode): FieldNode {
-  let node = leaf
-  while (isRepeatedStep(node.parent!.name)) node = node.parent!.parent!
-  return node
 }
 
 /** Whether a column has a number in its name only because a column in `leaving` had the plain name. */

@@ -28,7 +28,8 @@ export function withWinningTypes(fields: readonly ValueField[], winners: readonl
     .filter(field => !isBeside(field))
     .map(field => {
       const winner = winnerOf(field)
-      if (winner !== undefined) return { ...field, type: typeNamed(winner.shape) }
+      const { sqlType: _, ...bare } = field
+      if (winner !== undefined) return { ...bare, type: typeNamed(winner.shape) }
       return typeof field.type === 'string' ? field : { ...field, type: withWinningTypes(field.type, below(field)) }
     })
 }

@@ -1,0 +1,28 @@
+/**
+ * The SQL types that a Delta table without further features lacks. A column of such a type is stored as a simpler one, and states its SQL type
+ * in its metadata. For a list or map, that is the type of the innermost values.
+ */
+
+/** The type that stores each. `TIMESTAMP` is a time without a zone, stored as if it were in UTC. */
+const storedTypes = { TIMESTAMP: 'timestamp', TIME: 'string', INTERVAL: 'string', JSON: 'string' } as const
+
+/** `plain`: the column has had values of several SQL types, such as times with and without a zone, so SQL reads it as it is stored. */
+export type SqlType = keyof typeof storedTypes | 'plain'
+
+/** The key in the metadata of a Delta field. */
+export const sqlTypeKey = 'bayou.sql.type'
+
+/** Other programs can write anything into the metadata of a field. */
+export function sqlTypeIn(metadata: Readonly<Record<string, unknown>> | undefined): SqlType | undefined {
+  const type = metadata?.[sqlTypeKey]
+  return type === 'plain' || (typeof type === 'string' && Object.hasOwn(storedTypes, type)) ? (type as SqlType) : undefined
+}
+
+/** Whether SQL casts the values of a leaf. A column may have changed its type since it got its SQL type. */
+export function isCast(type: SqlType | undefined, leafType: string): type is keyof typeof storedTypes {
+  return type !== undefined && type !== 'plain' && storedTypes[type] === leafType
+}
+
+export function joinedSqlType(a: SqlType | undefined, b: SqlType | undefined): SqlType | undefined {
+  return a === undefined || b === undefined || a === b ? (a ?? b) : 'plain'
+}
