@@ -32,6 +32,7 @@ import { shapeOf, storedValue } from './changes/shape.ts'
 import { structIn } from './declared-decimals.ts'
 import { SqlError } from './errors.ts'
 import { folded, identifier, literal } from './sql-text.ts'
+import { typedValue } from './sql-types.ts'
 import { tableOf } from './tables.ts'
 import type { MaintainedRows, MaintainedTopic } from './view.ts'
 import { configsOf } from '../topics/topic-configs.ts'
@@ -97,7 +98,7 @@ export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<Mai
   const emptied = formerColumnsIn(facts, parts).length === 0 ? facts.formerColumns : undefined
   const shown = columns.filter(({ name }) => emptied?.includes(name) !== true)
   return {
-    select: `SELECT ${namesOf(shown)} FROM ${rows}`,
+    select: `SELECT ${shown.map(field => `${typedValue(field, identifier(field.name))} AS ${identifier(field.name)}`).join(', ')} FROM ${rows}`,
     columns: shown,
     records: asRecords(rows, columns, source, facts),
     files: [...stored.files.map(file => withValues(file, facts)), ...step.files],

@@ -18,6 +18,7 @@ import type { DeriveCall, DeriveCalls } from './derive/calls.ts'
 import { SqlError } from './errors.ts'
 import type { SchemaChange, SchemaHistory } from './fields/schema-change.ts'
 import { identifier } from './sql-text.ts'
+import { typedField } from './sql-types.ts'
 import { mountedFileOf } from './tables.ts'
 import type { Table } from './tables.ts'
 
@@ -75,11 +76,12 @@ export class Job {
   /**
    * Returns the quoted name of a view of the rows of a table. The view has two extra columns: `__delta_bayou_file` (`fileColumn`) is an
    * index into `table.files`, and `__delta_bayou_row` (`rowColumn`) the position in that file. Nothing is read until a `select` needs it.
-   * Throws DeltaError.
+   * With `isTyped`, columns have the SQL types that their metadata states. Throws DeltaError.
    */
-  async mount(table: Table): Promise<string> {
+  async mount(table: Table, { isTyped = false } = {}): Promise<string> {
     const { folder, signal } = this
     const { fields, partitionColumns } = table
+    const columns = isTyped ? { fields: fields.map(typedField), storedFields: fields } : { fields }
     const id = `bayou table ${this.#copies.size}`
     this.#copies.set(id, new TableCopy(table, { folder, id, signal, unlessEnded: read => this.unlessEnded(read) }))
     const mountedFile = (file: TableFile): MountedFile => {
@@ -87,7 +89,7 @@ export class Job {
       return mountedFileOf(file, table)
     }
     const filesFrom = (at: number): MountedFile[] => table.files.slice(at, at + STEP_ITEMS).map(mountedFile)
-    await this.unlessEnded(this.#parts.child.call('mount', { id, fields, partitionColumns, fixedColumns, files: filesFrom(0) }))
+    await this.unlessEnded(this.#parts.child.call('mount', { id, ...columns, partitionColumns, fixedColumns, files: filesFrom(0) }))
     for (let at = STEP_ITEMS; at < table.files.length; at += STEP_ITEMS)
       await this.unlessEnded(this.#parts.child.call('addFiles', filesFrom(at)))
     return identifier(id)

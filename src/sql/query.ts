@@ -116,7 +116,7 @@ async function answer(
   { sql, sinceMs, limit, file, keepsFirstValues = false }: Query,
   { inspection, names, sources, topics }: Opened,
 ): Promise<Answer> {
-  for (const source of sources.values()) source.rows = await job.mount(source.table)
+  for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true })
   const warnings: string[] = []
   const lacks: string[] = []
   const suggestions: Suggestion[] = []

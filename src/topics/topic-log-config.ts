@@ -8,6 +8,7 @@ import type { Hint } from '../../storage/values/json-forms/hints.ts'
 import { hasSchemas } from '../../storage/values/value-formats.ts'
 import type { RecordFormats } from '../../storage/values/value-formats.ts'
 import type { Config } from '../config/settings.ts'
+import { sqlTypesOf } from './row-fields.ts'
 import { configsOf, effectiveTopicConfig, topicConfigDefinition } from './topic-configs.ts'
 import { isInternalTopic } from './topic-names.ts'
 import { isDerived } from '../../storage/journal/derivations.ts'
@@ -19,7 +20,8 @@ export function logConfigOfTopic(topic: TopicRecord, config: Config): TopicLogCo
   if (!isMirror(topic) && !isDerived(topic)) return copiedEnds === undefined ? usual : { ...usual, copiedEnds }
   // All records come from a source, so rows of other programs get no offsets.
   const { pollIntervalMs: _pollIntervalMs, ...kept } = usual
-  return isDerived(topic) ? { ...kept, isDerived: true } : { ...kept, isMirror: true }
+  if (!isDerived(topic)) return { ...kept, isMirror: true }
+  return { ...kept, isDerived: true, ...(kept.values && { values: { ...kept.values, sqlTypes: sqlTypesOf(topic) } }) }
 }
 
 /** `own`: the configs that the topic has itself; for the others the settings of the broker count. */

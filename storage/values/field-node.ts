@@ -68,6 +68,11 @@ export class FieldNode {
     return this.parent !== null && isRepeatedStep(this.parent.name) ? this.parent.parent!.column : this
   }
 
+  /** The node itself, or what is inside all its lists. */
+  get innermost(): FieldNode {
+    return this.type === 'list' ? this.element.innermost : this
+  }
+
   /** The element column. Only for a list. */
   get element(): FieldNode {
     return this.children.get(listStep)!.children.get('element')!

@@ -18,7 +18,7 @@ import { MissedFields } from './missed-fields.ts'
 import type { MissReason } from './missed-fields.ts'
 import { isRepeatedStep, listStep, mapStep } from './repeats.ts'
 import { joinedSqlType } from './sql-types.ts'
-import type { SqlType } from './sql-types.ts'
+import type { FieldSqlType, SqlType } from './sql-types.ts'
 import { columnName, groupKind, keyColumn, keyOwner, ownedBy, ownerOf, pathName, schemaColumn, schemaOwner } from './value-fields.ts'
 import type { ColumnPath, ValueField } from './value-fields.ts'
 import { inferredType, joinedType, widestOf } from './wider-types.ts'
@@ -37,6 +37,8 @@ export interface GrowthLimits {
   readonly maps?: readonly string[]
   /** Whether a field keeps one column while its type widens. */
   readonly widens?: boolean
+  /** For a derived topic: the SQL types of its query, which count whatever the values look like. */
+  readonly sqlTypes?: readonly FieldSqlType[]
   /** Whether the missed values of a field are counted by its name, however many other fields have some. */
   readonly isWatched?: (field: string) => boolean
 }
@@ -74,6 +76,7 @@ export class ValueSchema {
   readonly #declaredMax: number
   readonly #isFixed: boolean
   readonly #maps = new Set<FieldNode>()
+  readonly #sqlTypes: readonly FieldSqlType[]
   #newStructs = 0
   /** Table columns that go to another field in the next encoding attempt, because that field has exactly the column's name. */
   readonly #nextOwners = new Map<FieldNode, string>()
@@ -82,16 +85,14 @@ export class ValueSchema {
   #hasLateColumns = false
 
   /** `table`: columns that the table has. `added`: those that an earlier attempt to encode the same file has found. */
-  constructor(
-    table: readonly ValueField[],
-    added: readonly ValueField[],
-    { columnsMax, isFixed = false, maps = [], widens = false, declaredMax = widens ? declaredColumnsMax : 0, isWatched }: GrowthLimits,
-  ) {
+  constructor(table: readonly ValueField[], added: readonly ValueField[], limits: GrowthLimits) {
+    const { columnsMax, isFixed = false, maps = [], widens = false, declaredMax = widens ? declaredColumnsMax : 0, isWatched } = limits
     this.missed = new MissedFields(isWatched)
     this.widens = widens
     this.#columnsMax = columnsMax
     this.#declaredMax = Math.max(columnsMax, declaredMax)
     this.#isFixed = isFixed
+    this.#sqlTypes = limits.sqlTypes ?? []
     this.#load(this.root, table, false)
     this.#load(this.root, added, true)
     if (maps.length > 0)
@@ -340,8 +341,13 @@ export class ValueSchema {
    * such objects, the largest new structs become JSON text.
    */
   #settle(): void {
-    if (this.#isSettled || this.#isFixed) return
+    if (this.#isSettled) return
     this.#isSettled = true
+    for (const [path, type] of this.#sqlTypes) {
+      const node = path.reduce<FieldNode | undefined>((parent, name) => parent?.innermost.byField.get(name), this.root)
+      if (node !== undefined && (type !== 'plain' || node.tableSqlType !== undefined)) node.sqlType = joinedSqlType(node.tableSqlType, type)
+    }
+    if (this.#isFixed) return
     const maps = growingMaps(this.root, this.leaves.length, this.#columnsMax)
     for (const node of maps.length > 0 ? maps : largestStructs(this.root)) {
       if (node.isNew) {

@@ -9,6 +9,9 @@ const storedTypes = { TIMESTAMP: 'timestamp', TIME: 'string', INTERVAL: 'string'
 /** `plain`: the column has had values of several SQL types, such as times with and without a zone, so SQL reads it as it is stored. */
 export type SqlType = keyof typeof storedTypes | 'plain'
 
+/** A field by the names that its producer writes, with its SQL type. The members of a list's objects are directly below that list. */
+export type FieldSqlType = readonly [path: readonly string[], type: SqlType]
+
 /** The key in the metadata of a Delta field. */
 export const sqlTypeKey = 'bayou.sql.type'
 
@@ -21,6 +24,10 @@ export function sqlTypeIn(metadata: Readonly<Record<string, unknown>> | undefine
 /** Whether SQL casts the values of a leaf. A column may have changed its type since it got its SQL type. */
 export function isCast(type: SqlType | undefined, leafType: string): type is keyof typeof storedTypes {
   return type !== undefined && type !== 'plain' && storedTypes[type] === leafType
+}
+
+export function isTimeType(type: string | undefined): type is 'TIMESTAMP' | 'TIME' | 'INTERVAL' {
+  return type === 'TIMESTAMP' || type === 'TIME' || type === 'INTERVAL'
 }
 
 export function joinedSqlType(a: SqlType | undefined, b: SqlType | undefined): SqlType | undefined {

@@ -3,6 +3,7 @@ import { formPrinter } from './json-forms/form-printer.ts'
 import type { Hint } from './json-forms/hints.ts'
 import { jsonPrinter } from './json/prefixes.ts'
 import { layoutPrinter } from './layout/layout-template.ts'
+import type { FieldSqlType } from './sql-types.ts'
 import type { ValueFormat } from './value-format.ts'
 
 export const valueFormats = {
@@ -22,6 +23,8 @@ export interface RecordFormats {
   readonly format?: 'bytes' | 'json' | 'schema' | 'auto'
   /** The types that the topic's config gives to fields of JSON values. */
   readonly jsonHints?: readonly Hint[]
+  /** For a derived topic: the SQL types of its query. */
+  readonly sqlTypes?: readonly FieldSqlType[]
   /** Absent if keys have no typed columns. */
   readonly keyFormat?: 'schema' | 'auto'
   /** Values without the id of a schema have the latest version of this subject. */

@@ -69,10 +69,10 @@ test('chains of derived topics', async t => {
     }
   })
 
-  await t.test('a time of day is a text for a query that takes it as one', async () => {
+  await t.test('a time of day keeps its type, and is a text after a cast', async () => {
     await create(api, 'shifts', [{ begins: '09:00:00' }, { id: 2 }])
     await derived('times', 'SELECT begins::TIME AS begins FROM shifts')
-    assert.deepEqual(await derived('labels', "SELECT coalesce(begins, 'unknown') AS label, begins.substr(1, 2) AS hour FROM times"), [
+    assert.deepEqual(await derived('labels', "SELECT coalesce(begins::VARCHAR, 'unknown') AS label, substr(begins::VARCHAR, 1, 2) AS hour FROM times"), [
       { label: '09:00:00', hour: '09' },
       { label: 'unknown', hour: null },
     ])

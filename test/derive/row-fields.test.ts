@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { BIGINT, DECIMAL, ENUM, LIST, MAP, SQLNULL, STRUCT, TIMESTAMPTZ } from '@duckdb/node-api'
 import { exceedsLimits } from '../../src/derive/step-processes.ts'
 import { alteredHints } from '../../src/http/api/derived/altered-hints.ts'
-import { rowFieldsOf } from '../../src/http/api/derived/row-fields.ts'
+import { rowFieldsOf } from '../../src/topics/row-fields.ts'
 import { SqlError } from '../../src/sql/errors.ts'
 
 test('the fields of generated types are read back from the text that DuckDB prints for them', () => {

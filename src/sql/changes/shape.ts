@@ -163,8 +163,8 @@ export function storedValue({ field, from, winner }: NextColumn): string {
   return `${values.length === 1 ? values[0] : `coalesce(${values.join(', ')})`} AS ${identifier(field.name)}`
 }
 
-function plain({ name, type }: DeltaField): DeltaField {
-  return { name, physicalName: name, type }
+function plain({ name, type, sqlType }: DeltaField): DeltaField {
+  return { name, physicalName: name, type, ...(sqlType && { sqlType }) }
 }
 
 /**

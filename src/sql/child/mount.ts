@@ -8,6 +8,7 @@ import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/jso
 import { dataPath, fileColumn, isPartitionColumn, rowColumn, vectorPath } from '../calls.ts'
 import type { MountedTable } from '../calls.ts'
 import { identifier, literal, typeText } from '../sql-text.ts'
+import { typedValue } from '../sql-types.ts'
 import { duckdb } from './duckdb.ts'
 import { kindOf, typeAt } from './scan/conditions.ts'
 import type { LocalFiles, Part, Supply } from './scan/local-files.ts'
@@ -112,8 +113,10 @@ async function rowsOfFiles(table: MountedTable, paths: string, needed: ReadonlyS
     // Source: Delta PROTOCOL, "Partition Value Serialization". An empty text is null.
     if (isPartitionColumn(table, field))
       return await byFile(`c${index}`, typeText(type), ({ file }) => files[file]!.partitionValues?.[physicalName] || null)
-    schema.push(`${literal(physicalName)}: {name: 'c${index}', type: ${literal(typeText(type, 'physicalName'))}, default_value: NULL}`)
-    return renamed(whole(`c${index}`, type), type, 0)
+    const stored = table.storedFields?.[index] ?? field
+    schema.push(`${literal(physicalName)}: {name: 'c${index}', type: ${literal(typeText(stored.type, 'physicalName'))}, default_value: NULL}`)
+    const value = renamed(whole(`c${index}`, type), stored.type, 0)
+    return stored === field ? value : typedValue(stored, value)
   }
   const columns: string[] = []
   for (const [index, field] of columnsOf(table).entries()) columns.push(`${await valueOf(field, index)} AS ${identifier(field.name)}`)

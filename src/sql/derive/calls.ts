@@ -36,8 +36,6 @@ export interface QuerySource extends Partial<Survey> {
   readonly fields: readonly ValueField[]
   /** The names of the top-level columns in `fields` that whole messages do not get, for example because of the column limit. */
   readonly added?: readonly string[]
-  /** The SQL types of fields that no column can have, by the producer's names. */
-  readonly types?: readonly (readonly [path: readonly string[], type: string])[]
 }
 
 /** Committed batches of one partition. */

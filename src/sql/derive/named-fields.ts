@@ -38,7 +38,7 @@ function joined(fields: readonly ValueField[], named: readonly ValueField[]): Va
   const known = fields.map(field => {
     const [{ type }, other] = [field, byOwner.get(idOf(field))]
     if (typeof other !== 'object' || (typeof type === 'object' && groupKind(type) !== groupKind(other))) return field
-    return { ...field, type: typeof type === 'object' ? joined(type, other) : other }
+    return typeof type === 'object' ? { ...field, type: joined(type, other) } : { ...field, type: other, sqlType: undefined }
   })
   return [...known, ...named.filter(field => !owners.has(idOf(field)) && !names.has(folded(field.name)))]
 }

@@ -1,5 +1,7 @@
 /** The compiled query of a derived topic, as it is stored in the journal (docs/internals/FORMATS.md, "Derived topics"). */
 import type { ValueField } from '../../../storage/values/value-fields.ts'
+import { rowFieldsOf } from '../../topics/row-fields.ts'
+import type { RowShape } from '../../topics/row-fields.ts'
 
 /** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 216). */
 export const planFormat = 4
@@ -131,7 +133,7 @@ export interface Compiled {
   readonly unproved?: Unproved
 }
 
-export interface Plan extends Compiled {
+export interface Plan extends Compiled, Pick<RowShape, 'sqlTypes'> {
   readonly v: number
   /** In the order of `Derivation.sources`. */
   readonly sources: readonly SourcePlan[]
@@ -216,6 +218,11 @@ export function keepsPartitions({ sets, sources }: Plan): boolean {
 /** Whether the derived messages are made of the bytes of the source messages, and not of fields. */
 export function passesBytes({ columns, sources }: Plan): boolean {
   return columns.some(({ name }) => name === 'value') && sources[0]!.own.includes('value')
+}
+
+/** Whether the messages of a query have the fields of the source's messages, as with a plain `SELECT *`. */
+export function passesMessages(plan: Plan): boolean {
+  return passesBytes(plan) && rowFieldsOf(plan) === null
 }
 
 /** Whether a derived topic may have rows with another key than that of their record. Release 0.4.0 keeps no trace of earlier queries. */

@@ -20,6 +20,7 @@ export interface Column {
   readonly steps: readonly PathStep[]
   /** The innermost type, with all lists and maps stripped. */
   readonly type: DeltaType
+  readonly sqlType?: DeltaField['sqlType']
   readonly children: readonly Column[]
   /** All columns of the same struct, including this one. */
   readonly around: readonly Column[]
@@ -79,6 +80,7 @@ function columnsIn(fields: readonly DeltaField[], parent: Pick<Column, 'names' |
       ...place,
       key: keyOfFields(place.fields),
       type,
+      sqlType: field.sqlType,
       around,
       children: type.kind === 'struct' ? columnsIn(type.fields, place) : [],
     })

@@ -73,6 +73,11 @@ export const connectTypes: ReadonlyMap<unknown, ConnectDeclared> = new Map([
   ['io.debezium.data.VariableScaleDecimal', 'variable-decimal'],
 ])
 
+/** The schemas of Debezium for a column of the type TIMESTAMP or DATETIME, which has no zone. */
+export const localTimestamps: ReadonlySet<unknown> = new Set(
+  ['Timestamp', 'MicroTimestamp', 'NanoTimestamp', 'IsoTimestamp'].map(name => `io.debezium.time.${name}`),
+)
+
 /** The scale in the parameters of a decimal of Kafka Connect, which may be negative. Null if no column holds it. */
 export function connectScale(parameters: unknown): number | null {
   const { scale } = (parameters ?? {}) as { scale?: unknown }

@@ -1,19 +1,20 @@
 /** The types that the schema in an envelope of Kafka Connect declares for its payload (Kafka's `JsonConverter`). */
-import { avroDeclared, connectDecimal, connectScale, connectTypes } from '../declared/declared-types.ts'
+import { avroDeclared, connectDecimal, connectScale, connectTypes, localTimestamps } from '../declared/declared-types.ts'
 import type { ConnectDeclared } from '../declared/declared-types.ts'
 import type { Shape } from '../field-node.ts'
 import type { LeafType } from '../leaf-column.ts'
 import { pathLengthMax } from '../schema-growth.ts'
+import type { SqlType } from '../sql-types.ts'
 import { hintFor } from './hints.ts'
 import type { Hint } from './hints.ts'
 
 export type Declaration =
-  | (Hint & { readonly type: LeafType })
+  | (Hint & { readonly type: LeafType; readonly sqlType?: SqlType })
   | { readonly element: Declaration }
   | { readonly values: Declaration }
   | { readonly fields: ReadonlyMap<string, Declaration> }
 
-type Spelled = Pick<Hint, 'encoding' | 'scale'>
+type Spelled = Pick<Hint, 'encoding' | 'scale'> & { readonly sqlType?: SqlType }
 
 const primitives: ReadonlyMap<unknown, LeafType> = new Map([
   ['boolean', 'boolean'],
@@ -50,7 +51,8 @@ export function declarationOf(schema: unknown, hints: readonly Hint[], path: str
   const { type, name, parameters, items, keys, values, fields } = schema as Record<string, unknown>
   const scalar = (column: LeafType, spelled?: Spelled): Declaration => ({ path, type: column, isDeclared: true, ...spelled })
   const known = connectTypes.get(name)
-  if (known !== undefined && named[known][0] === type) return scalar(avroDeclared[known], named[known][1])
+  if (known !== undefined && named[known][0] === type)
+    return scalar(avroDeclared[known], { ...named[known][1], sqlType: localTimestamps.has(name) ? 'TIMESTAMP' : 'plain' })
   const scale = name === connectDecimal && type === 'bytes' ? connectScale(parameters) : null
   if (scale !== null) return scalar(`decimal(38,${Math.max(0, scale)})`, { encoding: 'base64', scale })
 
@@ -58,7 +60,8 @@ export function declarationOf(schema: unknown, hints: readonly Hint[], path: str
   const primitive = primitives.get(type)
   if (primitive !== undefined) return hint === undefined || hint.type === 'map' ? scalar(primitive) : { ...hint, type: hint.type }
   if (type !== 'array' && type !== 'map' && type !== 'struct') return null
-  if (hint?.type === 'string' || depth + 3 > pathLengthMax) return scalar('string')
+  if (hint?.type === 'string') return scalar('string')
+  if (depth + 3 > pathLengthMax) return scalar('string', { sqlType: 'JSON' })
   if (type === 'array') {
     const element = declarationOf(items, hints, path, depth + 2)
     return element && { element }
@@ -66,7 +69,7 @@ export function declarationOf(schema: unknown, hints: readonly Hint[], path: str
   if (type === 'map') {
     const inner = declarationOf(values, hints, `${path}.*`, depth + 2)
     // Connect writes a map whose keys are not strings as a list of pairs. That is stored as JSON text.
-    return inner && ((keys as { type?: unknown } | null | undefined)?.type === 'string' ? { values: inner } : scalar('string'))
+    return inner && ((keys as { type?: unknown } | null | undefined)?.type === 'string' ? { values: inner } : scalar('string', { sqlType: 'JSON' }))
   }
   if (!Array.isArray(fields)) return null
   const declared = new Map<string, Declaration>()

@@ -141,6 +141,7 @@ export class Slots {
   #declaredSlot(node: FieldNode, name: string, declared: Declaration): Slot {
     if ('type' in declared) {
       const slot = this.#scalarSlot(node, name, declared)
+      if (declared.sqlType !== undefined) this.#schema.noteSqlType(node, declared.sqlType)
       if (node.type === 'timestamp' && expectsNanos(slot)) this.#addNanos(slot)
       return slot
     }
@@ -254,6 +255,8 @@ export class Slots {
     if (miss === 'limit' || miss === 'map') this.#schema.gaps.add(object.node)
     if (slot?.node.isNew === true && isNew && this.takesStrays) this.#schema.candidates.noteFound(slot.node)
     if (slot?.node.type === 'string' && this.#mayPass(slot)) this.#watchText(slot)
+    const isTooDeep = slot?.node.type === 'string' && isNew && value.items.length > 0 && this.#mayPass(slot)
+    if (isTooDeep) this.#schema.noteSqlType(slot.node, 'JSON')
     if (slot === null && known === undefined && object.members.size >= strangersMax) return null
     const member = known ?? newMember(field)
     object.members.set(field, member)

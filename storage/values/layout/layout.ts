@@ -64,6 +64,8 @@ export interface Layout {
   readonly defaults?: Readonly<Record<string, string>>
   /** The aliases of Avro's fields, by the same keys. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
+  /** The fields whose timestamps have no zone, by the same keys. A value that is no record is `-1 value`. */
+  readonly local?: readonly string[]
   /** The declarations of Avro's `types`. */
   readonly named?: readonly NamedType[]
   /** The top-level messages of a Protobuf file. */

@@ -3,7 +3,7 @@
  * union becomes a struct if the column limit leaves a leaf for each of its fields. Otherwise, or if it is empty or contains itself, it
  * becomes one BINARY leaf.
  */
-import { sizeOf } from '../field-node.ts'
+import { nodesBelow, sizeOf } from '../field-node.ts'
 import type { FieldNode, Shape } from '../field-node.ts'
 import type { LeafType } from '../leaf-column.ts'
 import { pathLengthMax } from '../schema-growth.ts'
@@ -11,7 +11,7 @@ import type { ValueSchema } from '../schema-growth.ts'
 import { joinedType } from '../wider-types.ts'
 import type { ColumnField, ColumnLayout, ColumnType, GroupType } from './column-layout.ts'
 import { filledIn, innermostOf, isGroup, mergedIn, nullBranchOf, resolved, rootGroupOf, withoutNull } from './layout.ts'
-import type { EnumType, Group, Layout, LayoutField, LayoutType, Merged } from './layout.ts'
+import type { EnumType, Group, Layout, LayoutField, LayoutType, Merged, RecordType } from './layout.ts'
 import { leafTypeOf } from './leaf-types.ts'
 import type { LeafKind } from './leaf-types.ts'
 
@@ -45,6 +45,7 @@ class Placer {
   readonly #open = new Set<Group>()
   readonly #empty: ReadonlySet<unknown>
   readonly #matched: ReadonlySet<unknown>
+  readonly #local: ReadonlySet<string>
   /** Leaves that later fields of the open groups need. */
   #reserved = 0
   #fields = 0
@@ -54,6 +55,7 @@ class Placer {
     this.#layout = layout
     this.#schema = schema
     this.#zeroOf = zeroOf
+    this.#local = new Set(layout.local)
     this.#empty = new Set(layout.empty?.map(index => layout.types[index]))
     this.#matched = new Set(layout.matched?.map(index => layout.types[index]))
   }
@@ -71,10 +73,12 @@ class Placer {
     for (const need of needs.values()) this.#reserved += need
     this.#open.add(group)
     const columns = new Map<LayoutField, ColumnField>()
+    const index = this.#local.size === 0 ? -1 : this.#layout.types.indexOf(group as RecordType)
     for (const field of this.#byPriority(members)) {
       const [name, type, ...wire] = field
       this.#reserved -= needs.get(field)!
       const [column, placed] = this.#field(node, name, type) ?? [name, ['none', { type }]]
+      if (placed[0] !== 'none' && group[0] === 'record') this.#noteSqlType(node.children.get(column.toLowerCase())!, type, `${index} ${name}`)
       if (placed[0] === 'none') this.#isComplete = false
       this.#schema.hasCutSchema ||= placed[0] === 'none'
       columns.set(field, [column, placed, ...wire])
@@ -86,6 +90,18 @@ class Placer {
     this.#open.delete(group)
     const fields = (group[0] === 'union' ? group[1] : members).map((field): ColumnField => columns.get(field) ?? [field[0], 'null'])
     return filled.length === 0 ? [group[0], fields] : ['record', fields, { filled }]
+  }
+
+  /** Only a schema as it was registered knows which times are local, so one that is resolved against another says nothing. */
+  #noteSqlType(column: FieldNode, type: LayoutType, key: string): void {
+    if (this.#layout.filled !== undefined) return
+    const inner = innermostOf(type, this.#layout)
+    if (inner === 'google-struct' || inner === 'google-value' || inner === 'google-list') this.#schema.noteSqlType(column, 'JSON')
+    const leaves = inner[0] === 'record' ? [] : [column, ...nodesBelow(column)].filter(node => node.type === 'timestamp')
+    for (const leaf of leaves) {
+      const isOwn = leaf.column === column || (inner[0] === 'union' && leaf.column.parent === column.innermost)
+      if (isOwn) this.#schema.noteSqlType(leaf, this.#local.has(key) ? 'TIMESTAMP' : 'plain')
+    }
   }
 
   /** Places all branches of a union in the same column. */

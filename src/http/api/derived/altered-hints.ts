@@ -1,8 +1,9 @@
 /** Updates the type hints of a derived topic when its query changes (ADR 147). */
 import { decimalType, parsedDigits } from '../../../../storage/values/decimal-type.ts'
 import { hintItems } from '../../../../storage/values/json-forms/hints.ts'
+import { passesMessages } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
-import { passesMessages, rowFieldsOf } from './row-fields.ts'
+import { rowFieldsOf } from '../../../topics/row-fields.ts'
 
 export type HintPair = readonly [path: string, type: string]
 

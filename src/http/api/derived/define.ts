@@ -15,6 +15,7 @@ import type { Layout } from '../../../../storage/values/layout/layout.ts'
 import { ValueSchema } from '../../../../storage/values/schema-growth.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { withRetention } from '../../../topics/inherited-configs.ts'
+import { rowFieldsOf, sqlTypesOf } from '../../../topics/row-fields.ts'
 import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { SCHEMA_COLUMNS_MAX } from '../../../sql/derive/calls.ts'
@@ -38,8 +39,7 @@ import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
 import { areChanges, hasDroppedDeletes, hasLostChanges, hasStates } from './deletes.ts'
 import { examplesOf } from './examples.ts'
-import { typesIn } from './query-types.ts'
-import { sourceTypesOf } from './source-types.ts'
+import { commonSqlTypes, typesIn } from './query-types.ts'
 
 interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly found: Omit<QuerySource, 'paths'>
@@ -79,13 +79,13 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const named = [...paths.values()]
   const typed: TypedSource[] = []
   for (const { topic } of named) typed.push(await typedSource(job, surveys ? sql : null, topic, context))
-  const types = await Promise.all(named.map(({ topic }, at) => sourceTypesOf(topic, typed[at]!.schemaIds, context.parts.broker)))
-  const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, types: types[at]! }))
+  const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found }))
   const { findings, mergesUnions, ...compiled } = await job.derive('compile', { sql, sources: inputs })
   const unions = await unionsOf(job, { sql, sources: inputs }, { ...compiled, findings }, typed, context.parts.broker.engine.layouts)
   const { starred, inMicroseconds, declared, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
-  const needed: Plan = { v: planFormat, ...compiled, ...(unions.areMerged && { mergesUnions }), sources }
+  const sqlTypes = rowFieldsOf(compiled) === null ? commonSqlTypes(inputs.map(({ fields }) => fields)) : []
+  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), ...(unions.areMerged && { mergesUnions }), sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
@@ -164,7 +164,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   const { broker, tables } = context.parts
   const { typing, layouts } = broker.engine
   const configs = Object.fromEntries(Object.entries(topic.configs).filter(([name]) => READING_CONFIGS.includes(name)))
-  const config = valuesConfigOf(configsOf(topic), broker.config)
+  const config = { ...valuesConfigOf(configsOf(topic), broker.config), sqlTypes: sqlTypesOf(topic) }
   const isAuto = !isAttached(topic) && formatsOf(topic, broker.config).values?.format === 'auto'
   const state = isAuto ? await (await tables.reader.open(topic, { flush: true, signal: context.signal })).readIfExists() : null
   const options = { recordsMax: SAMPLE_RECORDS, subject: config.subject, partitionsMax: Infinity }

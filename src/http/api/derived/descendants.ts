@@ -4,11 +4,11 @@ import type { JournalState } from '../../../../storage/journal/state.ts'
 import { columnName, groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Definition } from '../../../sql/derive/calls.ts'
-import { planOf } from '../../../sql/derive/plan.ts'
+import { passesMessages, planOf } from '../../../sql/derive/plan.ts'
 import type { Plan, SourceShape } from '../../../sql/derive/plan.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
-import { passesMessages, rowFieldsOf } from './row-fields.ts'
+import { rowFieldsOf } from '../../../topics/row-fields.ts'
 
 export interface Impact {
   /** Warnings for the descendants that read a field which the new query drops, or whose type it changes. */

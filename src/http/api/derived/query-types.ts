@@ -1,15 +1,18 @@
 /** Computes type hints so that a derived topic's table has the column types of its query, and warns where that is not possible. */
+import { isDeepStrictEqual } from 'node:util'
 import { hintFor, parseHints } from '../../../../storage/values/json-forms/hints.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
+import { isTimeType } from '../../../../storage/values/sql-types.ts'
+import type { FieldSqlType } from '../../../../storage/values/sql-types.ts'
 import { fieldName, groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
+import { columnsOf } from '../../../sql/child/derive/relations.ts'
 import type { Definition, Leaf } from '../../../sql/derive/calls.ts'
-import { planOf } from '../../../sql/derive/plan.ts'
+import { passesMessages, planOf } from '../../../sql/derive/plan.ts'
 import type { Plan, SourceShape, UsedField } from '../../../sql/derive/plan.ts'
 import { folded } from '../../../sql/sql-text.ts'
 import { HINTS, holdsDecimal, pairOf, pairsIn, widerDecimal } from './altered-hints.ts'
 import type { HintPair } from './altered-hints.ts'
-import { passesMessages } from './row-fields.ts'
 
 /** The hint that the rows from each source need for a path: null if they need none, and undefined if they have no such field. */
 type Need = readonly [path: string, hints: readonly (string | null | undefined)[]]
@@ -139,6 +142,14 @@ export function hintsText(hints: readonly (readonly [string, string])[], text = 
   return [...(text.trim() === '' ? [] : [text]), ...added.slice(0, HINTS_MAX - (typeof own === 'string' ? HINTS_MAX : own.length))].join(
     ',',
   )
+}
+
+/** Returns the SQL types of times and intervals that these sources have in common. */
+export function commonSqlTypes(sources: readonly (readonly ValueField[])[]): FieldSqlType[] {
+  const [first = [], ...others] = sources.map(fields =>
+    columnsOf(fields).flatMap(({ fields: path, sqlType }): FieldSqlType[] => (isTimeType(sqlType) ? [[path, sqlType]] : [])),
+  )
+  return first.filter(entry => others.every(all => all.some(other => isDeepStrictEqual(other, entry))))
 }
 
 /** Returns the dotted path and the type of each field, at all levels. */

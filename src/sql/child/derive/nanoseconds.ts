@@ -21,7 +21,7 @@ export function isNanos(column: Column): boolean {
 }
 
 /** In SQL, a time as its cast to VARCHAR prints it, but with up to nine places. */
-export function timeText(time: string, nanos: string): string {
-  const exact = `strftime(${time}, '%Y-%m-%d %H:%M:%S.%f') || rtrim(lpad(${nanos}::VARCHAR, 3, '0'), '0') || '+00'`
+export function timeText(time: string, nanos: string, zone: string): string {
+  const exact = `strftime(${time}, '%Y-%m-%d %H:%M:%S.%f') || rtrim(lpad(${nanos}::VARCHAR, 3, '0'), '0') || '${zone}'`
   return `CASE WHEN ${nanos} > 0 THEN ${exact} ELSE ${time}::VARCHAR END`
 }

@@ -12,7 +12,7 @@ import { messageColumns } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { identifier, literal, typeText } from '../../sql-text.ts'
 import { withTexts } from './step/field-texts.ts'
-import { isNanos, nanosOf, timeText } from './nanoseconds.ts'
+import { isNanos, isTime, nanosOf, timeText } from './nanoseconds.ts'
 import { columnsOf, relationOf, tableFields } from './relations.ts'
 
 /** Returns SQL for one value of a leaf. */
@@ -112,7 +112,10 @@ function typedRelation(shape: SourceShape, file: string | null, readings: Readin
     const rest = isExact ? nanos.get(keyOf(column)) : undefined
     return eachIn(column, valueOf(column), value => {
       if (column.children.length > 0) return `CASE WHEN ${value} IS NOT NULL THEN ${structOf(column.children, value, isExact)} END`
-      return rest === undefined ? (readings.get(keyOf(column))?.(value) ?? value) : timeText(value, valueOf(rest))
+      const isLocal = isExact && column.sqlType === 'TIMESTAMP' && isTime(column)
+      if (rest !== undefined) return timeText(isLocal ? `${value}::TIMESTAMP` : value, valueOf(rest), isLocal ? '' : '+00')
+      const stored = readings.get(keyOf(column))?.(value) ?? value
+      return isLocal ? `(${stored})::TIMESTAMP` : stored
     })
   }
   const roots = messageColumns(tableFields(shape.fields))

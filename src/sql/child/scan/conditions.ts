@@ -84,7 +84,7 @@ export type ValueKind = 'integer' | 'decimal' | 'float' | 'string' | 'binary' | 
 
 /** Null for the types that have no bounds. */
 export function kindOf(type: DeltaType): ValueKind | null {
-  if (type.kind !== 'primitive' || type.name === 'variant' || type.name === 'void') return null
+  if (type.kind !== 'primitive' || /^(variant|void|time|interval|json)$/.test(type.name)) return null
   if (/^(byte|short|integer|long)$/.test(type.name)) return 'integer'
   return type.name.startsWith('decimal') ? 'decimal' : type.name === 'double' ? 'float' : (type.name as ValueKind)
 }

@@ -1,5 +1,5 @@
 /** The types that an Avro schema declares with `logicalType` (Avro specification 1.12) or with the attributes of Kafka Connect's converters. */
-import { connectDecimal, connectScale, connectTypes } from '../../../values/declared/declared-types.ts'
+import { connectDecimal, connectScale, connectTypes, localTimestamps } from '../../../values/declared/declared-types.ts'
 import type { AvroDeclared } from '../../../values/declared/declared-types.ts'
 import { avroBaseOf } from '../../../values/layout/avro-base.ts'
 import type { InlineType } from '../../../values/layout/layout.ts'
@@ -30,6 +30,13 @@ export function declaredTypeOf(type: AvroType): InlineType | null {
   const name = json['connect.name'] ?? (type.kind === 'record' ? type.name : undefined)
   const declared = connectTypes.get(name) ?? logicalTypes.get(json['logicalType'])
   return declared !== undefined && isOfBase(type, avroBaseOf(declared)) ? declared : null
+}
+
+/** Whether the innermost values of a type, or those of a branch, are timestamps without a zone. */
+export function hasLocalTimes(type: AvroType): boolean {
+  if (type.kind === 'union') return type.branches.some(hasLocalTimes)
+  if (type.kind === 'array' || type.kind === 'map') return hasLocalTimes(type.element)
+  return localTimestamps.has(type.json['connect.name']) || String(type.json['logicalType']).startsWith('local-timestamp-')
 }
 
 /** Returns the scale of a decimal, or null. The precision is ignored: Kafka Connect states 64 if it knows none. */

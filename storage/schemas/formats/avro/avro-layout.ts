@@ -5,7 +5,7 @@
 import type { EnumType, Layout, LayoutField, LayoutType, RecordType } from '../../../values/layout/layout.ts'
 import { printJson } from '../json-text.ts'
 import type { JsonObject } from '../json-text.ts'
-import { declaredTypeOf } from './avro-declared.ts'
+import { declaredTypeOf, hasLocalTimes } from './avro-declared.ts'
 import { isBareBytes, labelOf, simpleNameOf } from './avro-types.ts'
 import type { AvroRecord, AvroType, NamedType } from './avro-types.ts'
 
@@ -77,6 +77,10 @@ export function avroLayout(schema: AvroType, isDeclared = false): Layout {
   }
   const defaults = [...indexes].flatMap(([type, index]) => (type.kind === 'record' ? defaultsOf(type, index) : []))
   const aliases = [...indexes].flatMap(([type, index]) => (type.kind === 'record' ? aliasesOf(type, index) : []))
+  const local = [...indexes].flatMap(([type, index]) =>
+    type.kind === 'record' ? [...type.fields.values()].flatMap(field => (hasLocalTimes(field.type) ? `${index} ${field.name}` : [])) : [],
+  )
+  if (hasLocalTimes(schema)) local.push('-1 value')
   const named = Array.from(indexes.keys(), ({ name, aliases: others, json: { default: fallback } }) => ({
     name,
     ...(others.length > 0 && { aliases: others }),
@@ -88,6 +92,7 @@ export function avroLayout(schema: AvroType, isDeclared = false): Layout {
     types,
     named,
     ...(defaults.length > 0 && { defaults: Object.fromEntries(defaults) }),
+    ...(isDeclared && local.length > 0 && { local }),
     ...(aliases.length > 0 && { aliases: Object.fromEntries(aliases) }),
   }
 }

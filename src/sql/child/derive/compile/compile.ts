@@ -16,7 +16,6 @@ import { filtersOf } from '../filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
 import { leavesIn } from './leaves.ts'
 import { lostPartsIn } from './lost-parts.ts'
-import { mentionsIn } from './mentions.ts'
 import { outlineOf } from './outlines.ts'
 import { partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
@@ -31,7 +30,7 @@ import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
 import { columnsOf, over } from '../relations.ts'
 import { Rewriter, fillsAfter, selectsOf } from './rewrite.ts'
-import { typesOfTexts, withSourceTypes } from './source-types.ts'
+import { withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
 import { aliasOf, namesIn, nodesOf, parsed, refusal, selectOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
@@ -46,29 +45,15 @@ const DECLARED_MAX = 200
 /** If the uses of recursive parts cannot each get their form (`part-uses.ts`), all expressions get the same, and `create` warns. */
 export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
   try {
-    return await compileTyped(connection, sql, given)
+    return await compileOver(connection, sql, given)
   } catch (error) {
     if (!(error instanceof SqlError) || !given.some(({ fields }) => hasDecodedFields(fields))) throw error
     for (const partsAs of ['json', 'bytes'] as const) {
-      const result = await compileTyped(connection, sql, given, partsAs).catch(undefinedIfInvalid)
+      const result = await compileOver(connection, sql, given, partsAs).catch(undefinedIfInvalid)
       if (result !== undefined) return { ...result, findings: { ...result.findings, partsAs } }
     }
     throw error
   }
-}
-
-/** A text column gets the SQL type that its source knows if the query only passes it on or compares it as a time, or does not bind with a text. */
-async function compileTyped(connection: DuckDBConnection, sql: string, given: readonly QuerySource[], form?: Form): Promise<Result> {
-  const ofTexts = given.map(source => typesOfTexts(source.fields, source))
-  const asTexts = given.map((source, at) => ({ ...source, types: (source.types ?? []).filter(type => !ofTexts[at]!.includes(type)) }))
-  const withTypes = (): Promise<Result> => compileOver(connection, sql, given, form)
-  if (ofTexts.every(types => types.length === 0)) return await withTypes()
-  const plain = await compileOver(connection, sql, asTexts, form).catch(undefinedIfInvalid)
-  if (plain === undefined) return await withTypes()
-  const { comparedAsTimes } = mentionsIn(await parsed(connection, sql))
-  const used = plain.sources.flatMap(({ fields }, at) => typesOfTexts(fields, given[at]!))
-  const usesText = used.some(([path]) => !comparedAsTimes.has(folded(path.at(-1)!)))
-  return usesText ? plain : ((await withTypes().catch(undefinedIfInvalid)) ?? plain)
 }
 
 export async function review(connection: DuckDBConnection, stored: Parameters<DeriveCalls['review']>[0]): Promise<Review> {

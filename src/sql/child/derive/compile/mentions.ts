@@ -18,8 +18,6 @@ export interface Mentions {
   readonly cast: ReadonlySet<string>
   readonly counted: ReadonlySet<string>
   readonly packed: ReadonlySet<string>
-  /** Those that the query only selects, or compares with a text such as `'9:00'` or `'2 hours'`. */
-  readonly comparedAsTimes: ReadonlySet<string>
   /** Those that have a number as their subscript, which takes a character of a text. */
   readonly indexed: ReadonlySet<string>
   /** Those that a star follows. */
@@ -63,16 +61,8 @@ export function mentionsIn(query: Node): Mentions {
     cast: onlyAs(node => (node.class === 'CAST' ? [node['child'] as Node] : [])),
     counted: onlyAs(node => (isLength(node) ? argumentsOf(node) : [])),
     packed: onlyAs(node => (folded(node.function_name ?? '') === 'struct_pack' ? argumentsOf(node) : [])),
-    comparedAsTimes: onlyAs(node => (node === query ? (node.select_list ?? []) : timesComparedBy(node))),
     indexed: setOf(nodes.map(partsOf).map(([base, index]) => (literalOf(index)?.kind === 'INTEGER' ? lastOf(base) : undefined))),
     starred: setOf(starred),
     hasStar: nodes.some(node => node.class === 'STAR'),
   }
-}
-
-function timesComparedBy(node: Node): Node[] {
-  if (node.class !== 'COMPARISON' && node.class !== 'BETWEEN') return []
-  const operands = ['left', 'right', 'input', 'lower', 'upper'].map(part => node[part] as Node | undefined).filter(one => one !== undefined)
-  const isTime = (operand: Node): boolean => /^-?\d+(:\d| [a-z])/i.test(literalOf(operand)?.text ?? '')
-  return operands.filter(isTime).length === operands.length - 1 ? operands : []
 }

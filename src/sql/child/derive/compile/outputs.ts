@@ -94,8 +94,8 @@ function bytesOf(value: string, type: DuckDBType): string {
 }
 
 function millisOf({ name, type }: Output): string {
-  // A TIMESTAMPTZ column that keeps its nanoseconds is selected as text (`nanoseconds.ts`), so it is cast back.
-  const time = type.typeId === ids.TIMESTAMP_TZ ? `${identifier(name)}::TIMESTAMPTZ` : identifier(name)
+  // A time that keeps its nanoseconds is selected as text (`nanoseconds.ts`), so it is cast back.
+  const time = TIMES.has(type.typeId) ? `${identifier(name)}::${type.toString()}` : identifier(name)
   if (TIMES.has(type.typeId) || type.typeId === ids.DATE)
     return `CASE WHEN isinf(${time}) THEN error('the timestamp is infinite') ELSE epoch_ms(${time}) END`
   if (INTEGERS.has(type.typeId) || type.typeId === ids.SQLNULL) return `${identifier(name)}::BIGINT`

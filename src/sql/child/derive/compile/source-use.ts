@@ -1,10 +1,11 @@
 /** Tracks which columns a query uses of one source. Only these are ever shown to DuckDB. */
+import { isTimeType } from '../../../../../storage/values/sql-types.ts'
 import { groupKind, keyColumn, ownerOf, schemaColumn } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { QuerySource, Seen } from '../../../derive/calls.ts'
 import { hiddenPrefix } from '../../../derive/plan.ts'
 import type { Copy, Members, SourceShape } from '../../../derive/plan.ts'
-import { messageColumns, startsWith, withDescendants } from '../../../fields/columns.ts'
+import { messageColumns, withDescendants } from '../../../fields/columns.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
 import { isTime, nanosOf } from '../nanoseconds.ts'
@@ -82,7 +83,7 @@ export class SourceUse {
       if (column === undefined) return undefined
     }
     if (column === undefined || !withDescendants(column).some(isTime)) return undefined
-    if (this.#source.types?.some(([typed]) => startsWith(typed, column.fields)) === true) return undefined
+    if (withDescendants(column).some(({ sqlType }) => sqlType === 'TIME' || sqlType === 'INTERVAL' || sqlType === 'JSON')) return undefined
     this.#exact.add(column.names[0]!)
     return column
   }
@@ -127,22 +128,18 @@ export class SourceUse {
 
   /** Whether the column at the end of a path has a type that text functions take. */
   isText(path: readonly ValueField[]): boolean {
-    const { type } = path.at(-1)!
-    return (type === 'string' || type === 'binary') && !this.#hasTypeAt(path)
+    const { type, sqlType } = path.at(-1)!
+    return (type === 'string' || type === 'binary') && !isTimeType(sqlType)
   }
 
   /** Whether the values at a path come from JSON, and not from a schema or from the query of a derived source. */
   hasTextAt(path: readonly ValueField[]): boolean {
-    return this.#source.seen !== undefined && !this.#hasTypeAt(path)
+    return this.#source.seen !== undefined && !isTimeType(path.at(-1)!.sqlType)
   }
 
   /** Whether the field at a path is one of `Survey.mixed`. */
   isMixed(path: readonly ValueField[]): boolean {
     return this.#source.mixed?.some(written => isPathOf(path, written)) === true
-  }
-
-  #hasTypeAt(path: readonly ValueField[]): boolean {
-    return this.#source.types?.some(([written]) => isPathOf(path, written)) === true
   }
 
   get shape(): SourceShape {

@@ -1,8 +1,17 @@
 /** The fields of the messages that a query writes. They are read from the types of its columns, which the plans of all releases have. */
-import { fieldName } from '../../../../storage/values/value-fields.ts'
-import { passesBytes } from '../../../sql/derive/plan.ts'
-import type { Plan } from '../../../sql/derive/plan.ts'
-import { folded } from '../../../sql/sql-text.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { isTimeType } from '../../storage/values/sql-types.ts'
+import type { FieldSqlType } from '../../storage/values/sql-types.ts'
+import { fieldName } from '../../storage/values/value-fields.ts'
+
+/** The parts of a derived topic's plan that describe its rows. */
+export interface RowShape {
+  /** The result columns of the query. */
+  readonly columns: readonly { readonly name: string; readonly type: string }[]
+  readonly members?: readonly string[]
+  /** If the query passes whole messages on: the SQL types on which its sources agree. */
+  readonly sqlTypes?: readonly FieldSqlType[]
+}
 
 export interface RowField {
   /** The members of the objects in a list are directly below that list, as in type hints. */
@@ -13,17 +22,29 @@ export interface RowField {
 }
 
 /** Returns the fields at all levels, or null if the query writes bytes or text, whose fields the plan does not list. */
-export function rowFieldsOf({ columns, members }: Pick<Plan, 'columns' | 'members'>): RowField[] | null {
-  const value = columns.find(({ name }) => folded(name) === 'value')
+export function rowFieldsOf({ columns, members }: RowShape): RowField[] | null {
+  const value = columns.find(({ name }) => name.toLowerCase() === 'value')
   if (value !== undefined) return /^STRUCT\(.*\)$/s.test(value.type) ? fieldsAt([], value.type).slice(1) : null
   return columns
-    .filter(({ name }) => !['key', 'timestamp', 'headers'].includes(folded(name)))
+    .filter(({ name }) => !['key', 'timestamp', 'headers'].includes(name.toLowerCase()))
     .flatMap(({ name, type }, at) => fieldsAt([members?.[at] ?? fieldName(name)], type))
 }
 
-/** Whether the messages of a query have the fields of the source's messages, as with a plain `SELECT *`. */
-export function passesMessages(plan: Plan): boolean {
-  return passesBytes(plan) && rowFieldsOf(plan) === null
+const sqlTypes = new WeakMap<object, readonly FieldSqlType[]>()
+
+/** Returns the SQL types that the query of a derived topic gives to the columns of its table. */
+export function sqlTypesOf({ derivation }: Pick<TopicRecord, 'derivation'>): readonly FieldSqlType[] {
+  if (derivation === undefined) return []
+  if (!sqlTypes.has(derivation)) {
+    const plan = JSON.parse(derivation.plan) as RowShape
+    const ofColumns = rowFieldsOf(plan)?.flatMap(({ path, type }): FieldSqlType[] => {
+      const sqlType = /^TIMESTAMP_[MN]?S$/.test(type) ? 'TIMESTAMP' : type
+      if (isTimeType(sqlType)) return [[path, sqlType]]
+      return type === 'VARCHAR' || type === 'TIMESTAMP WITH TIME ZONE' ? [[path, 'plain']] : []
+    })
+    sqlTypes.set(derivation, ofColumns ?? plan.sqlTypes ?? [])
+  }
+  return sqlTypes.get(derivation)!
 }
 
 function fieldsAt(path: readonly string[], whole: string): RowField[] {
