@@ -72,10 +72,13 @@ test('chains of derived topics', async t => {
   await t.test('a time of day keeps its type, and is a text after a cast', async () => {
     await create(api, 'shifts', [{ begins: '09:00:00' }, { id: 2 }])
     await derived('times', 'SELECT begins::TIME AS begins FROM shifts')
-    assert.deepEqual(await derived('labels', "SELECT coalesce(begins::VARCHAR, 'unknown') AS label, substr(begins::VARCHAR, 1, 2) AS hour FROM times"), [
-      { label: '09:00:00', hour: '09' },
-      { label: 'unknown', hour: null },
-    ])
+    assert.deepEqual(
+      await derived('labels', "SELECT coalesce(begins::VARCHAR, 'unknown') AS label, substr(begins::VARCHAR, 1, 2) AS hour FROM times"),
+      [
+        { label: '09:00:00', hour: '09' },
+        { label: 'unknown', hour: null },
+      ],
+    )
     assert.deepEqual(await derived('late', "SELECT begins FROM times WHERE begins > '8:30'"), [{ begins: '09:00:00' }])
   })
 

@@ -114,7 +114,9 @@ async function rowsOfFiles(table: MountedTable, paths: string, needed: ReadonlyS
     if (isPartitionColumn(table, field))
       return await byFile(`c${index}`, typeText(type), ({ file }) => files[file]!.partitionValues?.[physicalName] || null)
     const stored = table.storedFields?.[index] ?? field
-    schema.push(`${literal(physicalName)}: {name: 'c${index}', type: ${literal(typeText(stored.type, 'physicalName'))}, default_value: NULL}`)
+    schema.push(
+      `${literal(physicalName)}: {name: 'c${index}', type: ${literal(typeText(stored.type, 'physicalName'))}, default_value: NULL}`,
+    )
     const value = renamed(whole(`c${index}`, type), stored.type, 0)
     return stored === field ? value : typedValue(stored, value)
   }

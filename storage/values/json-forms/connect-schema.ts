@@ -69,7 +69,10 @@ export function declarationOf(schema: unknown, hints: readonly Hint[], path: str
   if (type === 'map') {
     const inner = declarationOf(values, hints, `${path}.*`, depth + 2)
     // Connect writes a map whose keys are not strings as a list of pairs. That is stored as JSON text.
-    return inner && ((keys as { type?: unknown } | null | undefined)?.type === 'string' ? { values: inner } : scalar('string', { sqlType: 'JSON' }))
+    return (
+      inner &&
+      ((keys as { type?: unknown } | null | undefined)?.type === 'string' ? { values: inner } : scalar('string', { sqlType: 'JSON' }))
+    )
   }
   if (!Array.isArray(fields)) return null
   const declared = new Map<string, Declaration>()

@@ -78,7 +78,8 @@ class Placer {
       const [name, type, ...wire] = field
       this.#reserved -= needs.get(field)!
       const [column, placed] = this.#field(node, name, type) ?? [name, ['none', { type }]]
-      if (placed[0] !== 'none' && group[0] === 'record') this.#noteSqlType(node.children.get(column.toLowerCase())!, type, `${index} ${name}`)
+      if (placed[0] !== 'none' && group[0] === 'record')
+        this.#noteSqlType(node.children.get(column.toLowerCase())!, type, `${index} ${name}`)
       if (placed[0] === 'none') this.#isComplete = false
       this.#schema.hasCutSchema ||= placed[0] === 'none'
       columns.set(field, [column, placed, ...wire])

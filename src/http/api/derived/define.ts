@@ -85,7 +85,13 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const { starred, inMicroseconds, declared, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
   const sqlTypes = rowFieldsOf(compiled) === null ? commonSqlTypes(inputs.map(({ fields }) => fields)) : []
-  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), ...(unions.areMerged && { mergesUnions }), sources }
+  const needed: Plan = {
+    v: planFormat,
+    ...compiled,
+    ...(sqlTypes.length > 0 && { sqlTypes }),
+    ...(unions.areMerged && { mergesUnions }),
+    sources,
+  }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')

@@ -36,7 +36,8 @@ export function declaredTypeOf(type: AvroType): InlineType | null {
 export function hasLocalTimes(type: AvroType): boolean {
   if (type.kind === 'union') return type.branches.some(hasLocalTimes)
   if (type.kind === 'array' || type.kind === 'map') return hasLocalTimes(type.element)
-  return localTimestamps.has(type.json['connect.name']) || String(type.json['logicalType']).startsWith('local-timestamp-')
+  const { logicalType, 'connect.name': name } = type.json
+  return localTimestamps.has(name) || (typeof logicalType === 'string' && logicalType.startsWith('local-timestamp-'))
 }
 
 /** Returns the scale of a decimal, or null. The precision is ignored: Kafka Connect states 64 if it knows none. */

@@ -28,7 +28,9 @@ function withJsonAt(paths: readonly (readonly string[])[], fields: readonly Valu
     const below = isFurther(field) ? [] : paths.filter(path => path[depth] === writtenName(field, depth === 0))
     const inside = (one: ValueField): ValueField => {
       if (typeof one.type === 'string' || groupKind(one.type) === 'map') return one
-      return groupKind(one.type) === 'list' ? withItem(one, inside(itemOf(one.type))) : { ...one, type: withJsonAt(below, one.type, depth + 1) }
+      return groupKind(one.type) === 'list'
+        ? withItem(one, inside(itemOf(one.type)))
+        : { ...one, type: withJsonAt(below, one.type, depth + 1) }
     }
     return below.some(path => path.length === depth + 1) ? { ...field, sqlType: 'JSON' } : below.length === 0 ? field : inside(field)
   })
