@@ -146,7 +146,7 @@ export class Follower implements Supervised {
     const writer = await StepWriter.open(writing, this.#topic.id, broker.config['transaction.max.timeout.ms'])
     const sources: Source[] = []
     for (const [index, topic] of (this.#sources as readonly TopicRecord[]).entries()) {
-      const evaluator = new Evaluator(plan, index, topic.id, broker.engine.layouts, broker.config)
+      const evaluator = new Evaluator(plan, index, topic, broker.engine.layouts, broker.config)
       const positions = await positionsOf(reading, this.#topic, topic, true)
       sources.push({ topic, evaluator, shape: plan.sources[index]!, failuresInARow: 0, positions })
     }

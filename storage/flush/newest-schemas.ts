@@ -16,7 +16,7 @@ const LIMITS = { count: 2000, length: 16 * 1024 * 1024 }
  */
 export const LATEST_MS = 30_000
 
-interface Writer {
+export interface Writer {
   readonly layout: Layout
   readonly id: number | undefined
   /** The subjects under which the schema is registered. Null until the registry has named one. */
@@ -76,7 +76,7 @@ export class NewestSchemas {
   async find(parts: readonly RecordPart[], subject: string | undefined): Promise<Newest> {
     const writers = this.#writers.toMap()
     const subjectOf = (part: RecordPart, writer: Writer): string | undefined =>
-      this.#subjectOf(part, writer, part === 'value' ? subject : undefined)
+      usualSubjectOf(this.#topic, part, writer, part === 'value' ? subject : undefined)
     const isDoubtful =
       this.isDue &&
       !(await this.#ask(writers, () => parts.flatMap(part => [...writers.values()].flatMap(one => subjectOf(part, one) ?? []))))
@@ -84,10 +84,7 @@ export class NewestSchemas {
     const layouts = new Map<string, Layout>()
     for (const [ref, writer] of writers) {
       for (const part of parts) {
-        const latest = this.#latest.get(subjectOf(part, writer) ?? '')
-        // The subject may be deleted, or have several types of events.
-        const newest =
-          latest != null && versionIn(latest, writer.layout) !== null ? latest : byAge.find(other => isSameType(other, writer))?.layout
+        const newest = newestOf(writer, this.#latest.get(subjectOf(part, writer) ?? ''), byAge)
         if (newest !== undefined) layouts.set(schemaKey(part, ref), newest)
       }
     }
@@ -114,13 +111,26 @@ export class NewestSchemas {
     if (hasAnswered && news === this.#news) this.#askedMs = askedMs
     return hasAnswered
   }
+}
 
-  /** Picks the subject by Confluent's naming strategies: topic, topic and record, or record. Falls back to the schema's only subject. */
-  #subjectOf(part: RecordPart, { subjects, layout }: Writer, named: string | undefined): string | undefined {
-    const name = nameOf(layout)
-    const usual = [named, `${this.#topic}-${part}`, ...(name === undefined ? [] : [`${this.#topic}-${name}`, name])]
-    return usual.find(one => one !== undefined && subjects?.includes(one)) ?? (subjects?.length === 1 ? subjects[0] : undefined)
-  }
+/** Picks the subject by Confluent's naming strategies: topic, topic and record, or record. Falls back to the schema's only subject. */
+export function usualSubjectOf(
+  topic: string,
+  part: RecordPart,
+  { subjects, layout }: Writer,
+  named: string | undefined,
+): string | undefined {
+  const name = nameOf(layout)
+  const usual = [named, `${topic}-${part}`, ...(name === undefined ? [] : [`${topic}-${name}`, name])]
+  return usual.find(one => one !== undefined && subjects?.includes(one)) ?? (subjects?.length === 1 ? subjects[0] : undefined)
+}
+
+/**
+ * Returns the schema with which tables and derived topics read a writer's values: the `latest` of its subject. That subject may be deleted,
+ * or have several types of events. Then it is the first of `others` that has the writer's full name.
+ */
+export function newestOf(writer: Writer, latest: Layout | null | undefined, others: readonly Writer[]): Layout | undefined {
+  return latest != null && versionIn(latest, writer.layout) !== null ? latest : others.find(other => isSameType(other, writer))?.layout
 }
 
 function isSameType(a: Writer, b: Writer): boolean {

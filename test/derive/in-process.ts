@@ -19,12 +19,15 @@ import type { Job } from '../../src/sql/job.ts'
 
 const FIRST_ID = 1000
 const schemas: SizedSchema[] = []
-/** By subject: the id of its only version. */
+/** By subject: the id of its only version. All other schemas are versions of one subject. */
 export const subjects = new Map<string, number>()
 const layouts = {
   byRef: async (id: number) => schemas[id - FIRST_ID] ?? { schema: 'unknown-schema', length: 0 },
   latest: async (subject: string) => await layouts.byRef(subjects.get(subject) ?? 0),
-  subjectsOf: async (id: number) => [...subjects.keys()].filter(subject => subjects.get(subject) === id),
+  async subjectsOf(id: number) {
+    const own = [...subjects.keys()].filter(subject => subjects.get(subject) === id)
+    return own.length > 0 ? own : ['others']
+  },
 }
 const typing = new TrialTyping({ env: realEnv, parquet: new InlineParquet(), layouts })
 
@@ -79,7 +82,7 @@ export async function compiled(
   /** Runs one step over partition 0 of a source. A step that takes long ends early, and names the `next` record. */
   const step = async (values = samples[names[0]!]!, { source = 0, target = {}, from = 0, ...limits } = {}) => {
     const accepted = { partitions: 1, isCompacted: false, batchBytesMax: 1_000_000, timestampsMs: [0, 2 ** 42], ...target }
-    const result = await new Evaluator(plan, source, 'id', layouts, defaultConfig()).evaluate(
+    const result = await new Evaluator(plan, source, { id: 'id', name: 't' }, layouts, defaultConfig()).evaluate(
       [{ partition: 0, from, to: values.length, batches: [batchOf(values)] }],
       { target: accepted, recordsMax: 50_000, failuresMax: 1000, failuresBefore: 0, explains: true, ...limits },
       work => work(job),

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { planOf } from '../../src/sql/derive/plan.ts'
 import { jobInProcess } from '../sql/in-process.ts'
 import { bytesOf, record } from '../storage/values/layouts/support.ts'
-import { compiled, register } from './in-process.ts'
+import { compiled, register, subjects } from './in-process.ts'
 
 /** Registers a schema, and returns a function that encodes a value from small numbers and short texts. The index of a branch is a number. */
 function avro(schema: unknown) {
@@ -64,13 +64,19 @@ test('changes of the schema of a source', async t => {
   await t.test('a value of a new type inside an object, a map or a list is part of its text', async () => {
     const [first, second] = [[], ['int']].map(more => orders(record('P', { k: 'int', u: ['null', 'string', ...more] })))
     const sql = "SELECT payment ->> 'u' AS u FROM t WHERE (payment ->> 'k') = '2'"
-    assert.deepEqual(await run(sql, first(0, 1, 0), second(1, 2, 2, 5)), [JSON.stringify({ u: '{"int":5}' })])
+    assert.deepEqual(await run(sql, first(0, 1, 0), second(1, 2, 2, 5)), ['{"u":"5"}'])
+    assert.deepEqual(await run("SELECT payment AS p, payment ->> 'u' AS u FROM t", first(0, 1, 0), second(1, 2, 2, 5)), [
+      '{"p":{"k":2,"u":{"int":5}},"u":"5"}',
+    ])
+    const [old, gifts] = [[], [record('Voucher', { brand: 'string' })]].map(more => orders(record('B', { by: ['null', card, ...more] })))
+    assert.deepEqual(await run("SELECT payment ->> '$.by.brand' AS b FROM t", old(0, 0), gifts(1, 2, 'gift')), ['{"b":"gift"}'])
     const [texts, mixed] = ['string', ['string', 'long']].map(values => orders({ type: 'map', values }))
     const map = mixed(1, 2, 'page', 0, 'b', 'n', 1, 5, 0)
     assert.deepEqual(await run("SELECT payment ->> 'page' AS p FROM t", texts(0, 0), map), ['{"p":"b"}'])
     const [cards, both] = [card, [card, cash]].map(items => orders({ type: 'array', items }))
     const rows = (query: string) => run(query, cards(0, 1, 'a', 0), both(1, 2, 0, 'b', 1, 7, 0))
     assert.deepEqual(await rows('SELECT e FROM t, unnest(payment) u(e)'), ['{"e":{"brand":"b"}}', '{"e":{"Cash":{"till":7}}}'])
+    assert.deepEqual(await rows("SELECT e ->> 'till' AS n FROM t, unnest(payment) u(e)"), ['{"n":null}', '{"n":"7"}'])
     assert.deepEqual(await rows('SELECT len(payment) AS n FROM t'), ['{"n":2}'])
     assert.deepEqual(await rows('SELECT e.brand FROM t, unnest(payment) u(e)'), ['0 type payment.brand'])
     assert.deepEqual(await rows("SELECT id FROM t, unnest(payment) u(e) WHERE e.brand = 'x'"), ['0 type payment'])
@@ -85,7 +91,7 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await rows('parent.id'), ['{"r":7}'])
     assert.deepEqual(await rows("parent ->> 'id'"), ['{"r":"7"}'])
     assert.deepEqual(await rows('[k.id FOR k IN kids]'), ['{"r":[8]}'])
-    assert.deepEqual(await rows('to_json(parent)'), ['{"r":{"id":7,"u":{"int":5},"parent":null,"kids":[]}}'])
+    assert.deepEqual(await rows('to_json(parent)'), ['{"r":{"id":7,"u":5,"parent":null,"kids":[]}}'])
   })
 
   await t.test('bytes that a union gains beside its text are a new type', async () => {
@@ -111,14 +117,14 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await rows("SELECT id + 1 AS n FROM t WHERE f59 = 'a'"), ['{"n":3}', '0 type f59'])
   })
 
-  await t.test('bytes that are no text are part of the text around them, but are not copied', async () => {
+  await t.test('bytes that are no text fail a query that reads them or the text around them', async () => {
     const [first, second] = ['string', 'bytes'].map(type =>
       proto(`message M { N d = 1; } message N { int32 k = 1; ${type} u = 2; N n = 3; }`),
     )
     const rows = (item: string) => run(`SELECT ${item} AS r FROM t`, first('0a00'), second('0a0e 0802 1202ff01 1a06 0803 1202ff01'))
-    assert.deepEqual(await rows("d ->> 'k'"), ['{"r":"2"}'])
-    assert.deepEqual(await rows("d.n ->> 'k'"), ['{"r":"3"}'])
-    assert.deepEqual(await rows("d ->> 'u'"), [JSON.stringify({ r: '{"bytes":"/wE="}' })])
+    assert.deepEqual(await rows('d.k'), ['{"r":2}'])
+    assert.deepEqual(await rows("d.n ->> 'u'"), ['0 type d.n'])
+    assert.deepEqual(await rows("d ->> 'u'"), ['0 type d'])
     assert.deepEqual(await rows('d'), ['0 type d'])
     assert.deepEqual(await rows('upper(d.u)'), ['0 type d.u'])
   })
@@ -163,6 +169,8 @@ test('changes of the schema of a source', async t => {
     const rows = (sql: string) => run(sql, first(0, 0), second(1, 2, 5), large(second(2, 2)))
     assert.deepEqual(await rows('SELECT payment AS p FROM t'), ['{"p":5}', '{"p":9007199254740993}'])
     assert.deepEqual(await rows('SELECT payment + 1 AS p FROM t'), ['{"p":6.0}', '1 type payment'])
+    for (const type of ['BIGINT', 'VARCHAR', 'DECIMAL(20,0)'])
+      assert.equal((await rows(`SELECT payment::${type} AS p FROM t`))[1], '1 type payment', type)
     const [struct, wider] = [[], ['long']].map(more => orders(['double', 'string', ...more]))
     assert.deepEqual(await run('SELECT payment AS p FROM t', struct(0, 1, 'a'), large(wider(1, 2))), [
       '{"p":{"double":null,"string":null,"long":9007199254740993}}',
@@ -216,6 +224,37 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await run('SELECT tag + 1 AS n FROM t', ...records), ['0 type tag'])
   })
 
+  await t.test('a Protobuf field that has become repeated fails a query that reads it, if it has several values', async () => {
+    const [first, second] = ['', 'repeated'].map(how =>
+      proto(`message M { int32 id = 1; ${how} string s = 2; map<string, N> m = 3; ${how} N n = 4; } message N { ${how} string s = 1; }`),
+    )
+    const records = [second('0801 120161 2200'), second('0802 120161 120162'), second('0803 1a0b 0a016b 1206 0a0161 0a0162 2200 2200')]
+    const rows = (items: string) => run(`SELECT ${items} FROM t`, first(''), ...records)
+    assert.deepEqual(await rows('id + 1 AS n'), ['{"n":2}', '{"n":3}', '{"n":4}'])
+    for (const item of ['s', "s || ''"]) assert.deepEqual(await rows(`${item} AS r`), ['{"r":"a"}', '{"r":""}', '1 type s'], item)
+    for (const item of ['m', "m['k'].s", "m ->> 'k'", 'n', 'n.s', "n.s || ''"])
+      assert.match((await rows(`${item} AS r`))[2], /^2 type/, item)
+    // The same holds for older records, if a field is no longer repeated.
+    assert.deepEqual(await run('SELECT s FROM t', proto('message M { string s = 2; }')(''), records[1]), ['0 type s'])
+  })
+
+  await t.test('a type of event is never read with the schema of its namesake, or of the union that lists it', async () => {
+    const under = (subject: string, value: Buffer): Buffer => (subjects.set(subject, value.readInt32BE(1)), value)
+    const created = (name: string, field: string, symbols: string) =>
+      under(
+        `${name}.Created`,
+        proto(`package ${name}; message Created { string ${field} = 1; E e = 2; } enum E { ${symbols} }`)('0a0161 1001'),
+      )
+    const [order, payment] = [created('orders', 'customer', 'A = 0; B = 1;'), created('payments', 'card', 'C = 0; D = 1;')]
+    const expected = ['{"customer":"a","e":"B"}', '{"customer":null,"e":"D"}']
+    for (const known of [[order], [order, payment], [payment, order]])
+      assert.deepEqual((await (await compiled(job, 'SELECT customer, e FROM t', { t: known })).run([order, payment])).values, expected)
+    const [union, own] = [under('t-value', avro([card, cash])(0, 'a')), under('Card', avro(card)('b'))]
+    assert.deepEqual((await (await compiled(job, 'SELECT brand FROM t', { t: [union, own] })).run([own])).values, ['{"brand":"b"}'])
+    assert.deepEqual(await run('SELECT Card.brand FROM t', union, own), ['{"brand":"b"}'])
+    subjects.clear()
+  })
+
   await t.test('a branch keeps its name when it is renamed or widened, or becomes the only one', async () => {
     const known = orders([card, 'int'])(0, 1, 1)
     const [renamed, alone] = [orders(['long', { ...card, name: 'Chip', aliases: ['Card'] }]), orders(card)]
@@ -244,6 +283,7 @@ test('changes of the schema of a source', async t => {
   await t.test("the query's Protobuf schema is chosen by the message of a record, not by the first of its file", async () => {
     const money = 'message Money { int64 cents = 1; }'
     const payment = proto(`package pay; message Payment { int32 id = 1; } ${money}`)('0801')
+    subjects.set('pay.Payment', payment.readInt32BE(1))
     const first = proto('package shop; message Order { string status = 2; }')('120161')
     const second = proto(`package shop; ${money} message Order { string state = 2; }`)('')
     const { run } = await compiled(job, 'SELECT status, upper(status) AS s FROM t', { t: [payment, first] })

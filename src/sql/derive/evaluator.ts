@@ -6,6 +6,7 @@ import { open, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { serialize } from 'node:v8'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
+import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import { timestampMsMax } from '../../../storage/limits.ts'
 import { writeFully } from '../../../storage/objects/file-calls.ts'
 import type { TopicLogConfig } from '../../../storage/partition/types.ts'
@@ -42,11 +43,11 @@ export class Evaluator {
   readonly #documentBytesMax: number
   #known: SchemaMembers | undefined
 
-  constructor(plan: Plan, source: number, sourceId: string, layouts: Layouts, config: Config) {
-    this.#fixed = { plan, source, sourceId }
+  constructor(plan: Plan, source: number, topic: Pick<TopicRecord, 'id' | 'name'>, layouts: Layouts, config: Config) {
+    this.#fixed = { plan, source, sourceId: topic.id }
     // DuckDB needs about twelve times the size of a JSON text to parse it. A record beyond that fails alone, and does not stop the topic.
     this.#documentBytesMax = Math.min(Math.max(config['sql.memory.bytes'] / 16, 16 * 2 ** 20), 64 * 2 ** 20)
-    this.schemas = new SourceSchemas(plan, source, layouts, config)
+    this.schemas = new SourceSchemas(plan, source, topic.name, layouts, config)
   }
 
   /** The parts must ascend by partition. Rejects with the errors of `run`, or if the schema registry does not answer. */

@@ -2,13 +2,16 @@
  * Looks up the schemas of the records in one source topic of a derived topic. Each record is resolved against the schema that was
  * the newest when the query was set (ADR 213). A *step* is one run of the query over some records.
  */
+import { newestOf, usualSubjectOf } from '../../../storage/flush/newest-schemas.ts'
+import type { Writer } from '../../../storage/flush/newest-schemas.ts'
 import { foreignRefs } from '../../../storage/flush/topic-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SizedSchema } from '../../../storage/schemas/schema-layouts.ts'
 import { withUnmerged } from '../../../storage/values/auto/former-columns.ts'
 import { schemaKey } from '../../../storage/values/auto/marks.ts'
-import { readersAmong, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
+import { branchesOf } from '../../../storage/values/auto/matching.ts'
+import { nameOf, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueOptions } from '../../../storage/values/value-encoder.ts'
@@ -19,10 +22,12 @@ import type { Plan, SourcePlan } from './plan.ts'
 
 /** If more schemas than this are cached, the cache is cleared before the next step. */
 const KEPT_MAX = 256
+const NO_ANSWER = 'the schema registry does not answer'
 
-type Known = { readonly id: number; readonly layout: Layout }
+type Known = Writer & { readonly id: number }
 
 export class SourceSchemas {
+  readonly #topic: string
   readonly #plan: SourcePlan
   readonly #mergesUnions: boolean
   readonly #layouts: Layouts
@@ -30,11 +35,12 @@ export class SourceSchemas {
   readonly #found = new Map<SchemaRef, SizedSchema>()
   /** The schemas that the source had when the query was set, the newest first. */
   #known: Known[] | undefined
-  readonly #readers = new WeakMap<SizedSchema, readonly Layout[]>()
+  readonly #readers = new WeakMap<SizedSchema, Layout | undefined>()
   #latest: SizedSchema | undefined
   #foreign: ReadonlySet<SchemaRef> = new Set()
 
-  constructor(plan: Plan, source: number, layouts: Layouts, config: Config) {
+  constructor(plan: Plan, source: number, topic: string, layouts: Layouts, config: Config) {
+    this.#topic = topic
     this.#plan = plan.sources[source]!
     this.#mergesUnions = plan.mergesUnions === true
     this.#layouts = layouts
@@ -54,10 +60,11 @@ export class SourceSchemas {
     const readers = mapOf(one => this.#readers.get(one))
     const newest = new Map(Array.from(readers, ([ref, reader]) => [schemaKey('value', ref), reader]))
     const schemas = { byRef: mapOf(one => one.schema), ids: mapOf(one => one.id), connect: mapOf(one => one.connect), newest }
+    const hasTypes = found.some(([, one]) => typeof one.schema !== 'string' || one.connect !== undefined)
     return {
       ...this.#config,
       known: this.#plan.stars === undefined ? [] : (this.#known ?? []).map(({ layout }) => layout),
-      ...(found.length > 0 && { columnsMax: readers.size + schemas.connect.size > 0 ? SCHEMA_COLUMNS_MAX : this.#config.columnsMax }),
+      ...(found.length > 0 && { columnsMax: hasTypes ? SCHEMA_COLUMNS_MAX : this.#config.columnsMax }),
       schemas: { ...schemas, foreign: this.#foreign, ...(this.#latest?.id !== undefined && { latestId: this.#latest.id }) },
     }
   }
@@ -75,7 +82,7 @@ export class SourceSchemas {
   async find(refs: readonly SchemaRef[]): Promise<void> {
     const findOne = async (ref: SchemaRef): Promise<void> => {
       const found = answered(await this.#layouts.byRef(ref))
-      if (typeof found.schema !== 'string') this.#readers.set(found, this.#readersOf(withDeclaredTypes(found.schema), found.id))
+      if (typeof found.schema !== 'string') this.#readers.set(found, this.#readerOf(await this.#writerOf(found.id ?? ref, found.schema)))
       this.#found.set(ref, found)
     }
     await Promise.all(refs.map(findOne))
@@ -85,17 +92,39 @@ export class SourceSchemas {
   async #findKnown(): Promise<Known[]> {
     const { schemaIds, fields, named = fields, texts = [] } = this.#plan
     const found = await Promise.all(schemaIds.map(async id => ({ ...answered(await this.#layouts.byRef(id)), id })))
-    const known = found.flatMap(({ id, schema }) => (typeof schema === 'string' ? [] : { id, layout: withDeclaredTypes(schema) }))
+    const known: Known[] = []
+    for (const { id, schema } of found)
+      if (typeof schema !== 'string')
+        known.push({ ...(await this.#writerOf(id, schema)), id, layout: { ...withDeclaredTypes(schema), queried: 'older' } })
     const paths = texts.flatMap(text => (text === null ? [] : [text.path]))
     return this.#mergesUnions ? known : withUnmerged(known, named, paths)
   }
 
-  #readersOf(writer: Layout, id = Infinity): Layout[] {
-    const all = (this.#known ?? []).map((known): Layout => {
-      const isOlder = id <= known.id || this.#plan.schemaIds.includes(id)
-      return { ...known.layout, queried: isOlder ? 'older' : 'newer' }
-    })
-    return readersAmong(all, writer)
+  async #writerOf(ref: SchemaRef, schema: Layout): Promise<Writer> {
+    const subjects = await this.#layouts.subjectsOf(ref)
+    if (subjects === undefined) throw new Error(NO_ANSWER)
+    return {
+      layout: withDeclaredTypes(schema),
+      id: typeof ref === 'number' ? ref : undefined,
+      subjects: subjects.length > 0 ? subjects : null,
+    }
+  }
+
+  /** Chooses as a table does, among the schemas of the query. */
+  #readerOf(writer: Writer): Layout | undefined {
+    const [known, { fields, named = fields, schemaIds }, { id = Infinity }] = [this.#known ?? [], this.#plan, writer]
+    const subject = usualSubjectOf(this.#topic, 'value', writer, this.#config.subject) ?? ''
+    const latest = known.find(({ subjects }) => subjects?.includes(subject))?.layout
+    // A query that is set before the first record knows only the union that lists the event types, and names its branches.
+    const namesBranch = (layout: Layout): boolean =>
+      branchesOf(layout.root, layout).some(
+        ([name, root]) => named.some(one => one.name === name) && nameOf({ ...layout, root }) === nameOf(writer.layout),
+      )
+    const union = known.find(({ layout }) => typeof layout.root === 'object' && namesBranch(layout))?.layout
+    // A new top-level message of a Protobuf file can contain known ones.
+    const chosen = union ?? newestOf(writer, latest, known) ?? (writer.layout.format === 'protobuf' ? latest : undefined)
+    const reader = known.find(({ layout }) => layout === chosen)
+    return reader && { ...reader.layout, queried: id <= reader.id || schemaIds.includes(id) ? 'older' : 'newer' }
   }
 }
 
@@ -106,6 +135,6 @@ export function valuesConfigOf(configs: SourcePlan['configs'], config: Config): 
 }
 
 function answered(found: SizedSchema): SizedSchema {
-  if (found.schema === 'registry') throw new Error('the schema registry does not answer')
+  if (found.schema === 'registry') throw new Error(NO_ANSWER)
   return found
 }

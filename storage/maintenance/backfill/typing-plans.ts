@@ -96,7 +96,7 @@ export class TypingPlans {
       marks: [...new Set(marks), ...winners.map(candidateKey)].sort().join(' '),
       known,
       lacksSubject,
-      newest: [...(schemas.newest?.values() ?? [])].flat(),
+      newest: [...(schemas.newest?.values() ?? [])],
     }
     if (this.#last === undefined || !isSame(this.#last.inputs, inputs))
       this.#last = {

@@ -9,7 +9,7 @@ import { pathName } from '../value-fields.ts'
 import type { ColumnPath, ValueField } from '../value-fields.ts'
 import { shortHash } from './marks.ts'
 import { movesBetween } from './moves.ts'
-import { addColumns, readersAmong } from './readings.ts'
+import { addColumns, versionIn } from './readings.ts'
 import { resolve } from './resolution.ts'
 
 /** `schemas` are those that the source had when the query was set, the newest first. */
@@ -47,7 +47,7 @@ function hasFormerText(schemas: readonly Layout[], texts: readonly (readonly str
 
 function pairsOf(schemas: readonly Layout[]): { readonly writer: Layout; readonly reader: Layout }[] {
   const avro = schemas.filter(({ format }) => format === 'avro')
-  return avro.length < 2 ? [] : avro.map(writer => ({ writer, reader: readersAmong(avro, writer)[0] ?? writer }))
+  return avro.length < 2 ? [] : avro.map(writer => ({ writer, reader: avro.find(one => versionIn(one, writer) !== null) ?? writer }))
 }
 
 function formsOf(schemas: readonly Layout[]): { readonly earlier: Layout; readonly merged: Layout }[] {

@@ -37,11 +37,10 @@ export function withDeclaredTypes(layout: Layout): Layout {
  * each schema, keyed by `schemaKey(part, ref)`.
  */
 export function readingOf(part: RecordPart, ref: SchemaRef, writer: Layout, newest: FileSchemas['newest']): Reading {
-  const found = [newest?.get(schemaKey(part, ref)) ?? []].flat()
+  const found = newest?.get(schemaKey(part, ref))
   // A new top-level message has no version in the schema of a query, but the messages in it may have one.
-  const related = found.find(({ format, queried }) => format === 'protobuf' && queried === 'newer')
-  const withoutRoot: Layout | undefined = related && { ...related, root: 'null' }
-  const reader = found.flatMap(layout => versionIn(withDeclaredTypes(layout), writer) ?? [])[0] ?? withoutRoot ?? writer
+  const other: Layout = found?.format === 'protobuf' && found.queried === 'newer' ? { ...found, root: 'null' } : writer
+  const reader = (found && versionIn(withDeclaredTypes(found), writer)) ?? other
   const narrowed = new Set<string>()
   const layout = resolve(writer, reader, narrowed)
   const mayHaveMoves = narrowed.size > 0 && reader.queried === undefined
@@ -63,15 +62,6 @@ export function versionIn(newer: Layout, writer: Layout): Layout | null {
   if (typeof writer.root === 'number' && typeof newer.root === 'number')
     return areVersions(writer, writer.root, newer, newer.root) ? newer : null
   return newer
-}
-
-/** Returns the first of these schemas that has a version of the writer's root, for each root: in Protobuf, any message can be one. */
-export function readersAmong(schemas: readonly Layout[], writer: Layout): Layout[] {
-  if (writer.format === 'avro') return schemas.filter(schema => versionIn(schema, writer) !== null).slice(0, 1)
-  const messagesIn = ({ messages = [] }: Layout): string[] =>
-    allMessages(messages).flatMap(({ name, type }) => (type === null ? [] : simpleName(name)))
-  const unmatched = new Set(messagesIn(writer))
-  return schemas.filter(schema => messagesIn(schema).filter(name => unmatched.delete(name)).length > 0)
 }
 
 /** The full name of the root of a layout, if it has one. */

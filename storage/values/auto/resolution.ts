@@ -44,6 +44,7 @@ class Resolver {
   readonly #filled: Record<number, readonly FilledField[]> = {}
   readonly #empty: number[] = []
   readonly #matched: number[] = []
+  readonly #singled: string[] = []
   /** For a newer Protobuf writer: the query's version of each of its messages. It holds also where no known field leads to them. */
   readonly #namesakes: ReadonlyMap<LayoutType, number>
   readonly #indexes = new Map<string, number>()
@@ -64,7 +65,7 @@ class Resolver {
     const root = this.#type(writer.root, reader.root)
     for (const make of this.#work) make()
     const [{ queried }, empty] = [reader, this.#empty]
-    const marks = { ...(empty.length > 0 && { empty }), ...(queried && { queried, matched: this.#matched }) }
+    const marks = { ...(empty.length > 0 && { empty }), ...(queried && { queried, matched: this.#matched, singled: this.#singled }) }
     const layout = { format: writer.format, root, types: this.#types, filled: this.#filled, ...marks }
     // The records in which branches were wrapped must not pass for top-level fields.
     const isValue = !this.#isEarlier && !hasRootFields(writer) && !hasRootFields(reader) && hasRootFields(layout)
@@ -233,7 +234,11 @@ class Resolver {
     const isTaken = (name: string): boolean => numberOf.has(name) && (!this.#isWriterNewer || readable.has(numberOf.get(name)))
     const kept = written.map((field): LayoutField => {
       const [name, type, ...wire] = field
-      if (readable.has(wire[0])) return this.#field(field, byNumber.get(wire[0])!)
+      if (readable.has(wire[0])) {
+        const read = this.#field(field, byNumber.get(wire[0])!)
+        if (isRepeated(type) && !isRepeated(read[1])) this.#singled.push(`${index} ${read[0]}`)
+        return read
+      }
       // A number that has become a packed list is still the query's field, also under a new name.
       const queried = this.#isWriterNewer && wire[1] === 'packed' && !numberOf.has(name) ? byNumber.get(wire[0])?.[0] : undefined
       const used = queried === undefined || written.some(([other]) => other === queried) ? name : queried

@@ -91,10 +91,11 @@ export class AvroPrinter extends DocumentPrinter {
     return this.scalar(leaf, read, path => avroLeaf(site, leaf, path))
   }
 
+  /** The resolution has wrapped the branch in a record. */
   #unresolved(branch: LayoutType, read: Read): Print {
-    const print = this.#value(branch, { ...read, type: undefined })
+    const [named, bare] = [branch, (branch as Group)[1][0]![1]].map(type => this.#value(type, { ...read, type: undefined }))
     return depth => {
-      print(depth)
+      ;(this.isBare ? bare : named)!(depth)
       this.lost.push(unresolvedName)
     }
   }

@@ -68,13 +68,11 @@ const BYTES_PER_BYTE = 8
 export const [nullText, trueText] = [knownText('null'), knownText('true')]
 /** Ends the path in `lost` of a field whose value has a type that the reader lacks. It is printed as an object with that type's name. */
 export const unresolvedName = '?'
-/** The same for bytes that are not valid UTF-8 where the reader has a text. */
-export const notTextName = '?bytes'
 export const [bracketOpen, bracketClose] = [0x5b, 0x5d]
 
 /** Whether the value at a path in `lost` is printed under the name of its type, so that the JSON around it lacks nothing. */
 export function isUnresolved(lost: string): boolean {
-  return lost.endsWith(`.${unresolvedName}`) || lost.endsWith(`.${notTextName}`)
+  return lost.endsWith(`.${unresolvedName}`)
 }
 
 /** For each type, a column that holds one value between reading and printing. Its path is the name of the type. */
@@ -90,6 +88,8 @@ export abstract class DocumentPrinter {
   readonly lost: string[] = []
   /** Whether the last value has failed because its document exceeds `bytesMax`. */
   isTooLarge = false
+  /** Whether an unresolved value is printed as it is, without the name of its type, so that a JSON path leads into it. */
+  isBare = false
   protected readonly layout: Layout
   protected readonly site: Site
   protected readonly input: WireInput
@@ -132,6 +132,7 @@ export abstract class DocumentPrinter {
     if (!group) return null
     const printer = new (this.constructor as new (options: PrinterOptions) => DocumentPrinter)({ ...this.#options, out })
     printer.#root = printer.group(group, { type: groupAt(this.#options.reader, path) ?? undefined })
+    printer.isBare = true
     return printer
   }
 
@@ -189,15 +190,13 @@ export abstract class DocumentPrinter {
     }
   }
 
-  /** Prints so many bytes of the input as a text. Unless they are valid UTF-8, they are printed like a branch `bytes`. */
+  /** Prints so many bytes of the input as a text. Unless they are valid UTF-8, they are lost. */
   protected checkedText(length: number): void {
     const { input, out } = this
     const start = input.take(length)
     if (isText(input.bytes, start, input.at)) return printText(out, input.bytes, start, input.at)
-    this.lost.push(notTextName)
-    out.ascii('{"bytes":')
-    printBase64(out, input.bytes, start, input.at)
-    out.byte(braceClose)
+    this.lost.push('')
+    out.text(nullText)
   }
 
   /** Calls `print` for the value of a member. */

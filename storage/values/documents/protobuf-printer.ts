@@ -128,7 +128,8 @@ export class ProtobufPrinter extends DocumentPrinter {
       input.at = start
       skipMessage(input, layout, message)
       input.at = start
-      this.printFrom(mergedMessage(input, layout, message), print, depth)
+      const merged = mergedMessage(input, layout, message, path => this.lost.push(path.join('.')))
+      this.printFrom(merged, print, depth)
       input.at = input.end = end
     }
     return print

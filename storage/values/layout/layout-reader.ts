@@ -147,11 +147,11 @@ export class LayoutReader {
     return this.#template === 0 ? 'columns' : null
   }
 
-  /** A value that is unresolved for a query counts for the query's column, also if the other values of its field go beside that. */
+  /** A value that a query lacks counts for the query's column, also if the other values of its field go beside that. */
   #counterOf(path: ColumnPath, reason: 'number' | 'type'): MissCounter {
     const known = this.#counters[reason].get(path)
     if (known !== undefined) return known
-    const main = reason === 'type' ? this.#schema.mainPathOf(path) : path
+    const main = reason === 'type' || this.#layout.queried !== undefined ? this.#schema.mainPathOf(path) : path
     const isItem = reason === 'type' && path.some(isRepeatedStep) && main.every((name, at) => name === path[at])
     const counter = this.#schema.missed.counter(fieldOf(main), reason, isItem)
     this.#counters[reason].set(path, counter)

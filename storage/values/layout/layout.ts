@@ -81,6 +81,8 @@ export interface Layout {
   readonly empty?: readonly number[]
   /** In a layout that is resolved against the schema of a query: the indexes of the records that have a version in that schema. */
   readonly matched?: readonly number[]
+  /** In the same layout: the repeated Protobuf fields of which the query expects one value, by the keys of `defaults`. */
+  readonly singled?: readonly string[]
   /** Set on the schema of a derived topic's query, and on the layouts resolved against it: how the writer's schema relates to that one. */
   readonly queried?: 'older' | 'newer'
   /**

@@ -72,7 +72,7 @@ class ProtoCodec implements Codec {
       input.open(bytes, at, end)
       skipMessage(input, layout, layout.root)
       input.open(bytes, at, end)
-      const merged = mergedMessage(input, layout, resolved(layout.root, layout) as RecordType)
+      const merged = mergedMessage(input, layout, resolved(layout.root, layout) as RecordType, path => this.#site.lose(path, 'type'))
       input.open(merged, 0, merged.length)
       this.#root.read(row, 0)
       input.open(bytes, end, end)

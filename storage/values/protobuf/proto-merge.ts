@@ -17,26 +17,36 @@ interface Occurrence {
   readonly tag: number
   readonly message: RecordType | null
   readonly ranges: [start: number, end: number][]
+  /** Whether a field that is not repeated has occurred before. */
+  readonly isAgain?: true
 }
 
+/** Is called with the names that lead to a field of `Layout.singled` that has several values. */
+type Lose = (path: readonly string[]) => void
+
 /** Returns the message in the input with each field once. */
-export function mergedMessage(input: WireInput, layout: Layout, message: RecordType): Uint8Array {
+export function mergedMessage(input: WireInput, layout: Layout, message: RecordType, lose: Lose): Uint8Array {
   const out = new PrintedBytes(input.end - input.at)
-  merge(input, layout, { tag: 0, message, ranges: [[input.at, input.end]] }, out, 0)
+  merge(input, layout, { tag: 0, message, ranges: [[input.at, input.end]] }, out, 0, lose)
   return out.bytes.subarray(0, out.used)
 }
 
-function merge(input: WireInput, layout: Layout, outer: Occurrence, out: PrintedBytes, depth: number): void {
+function merge(input: WireInput, layout: Layout, outer: Occurrence, out: PrintedBytes, depth: number, lose: Lose): void {
   // Copy anything deeper unchanged: it goes into BINARY columns.
   if (outer.message === null || depth > pathLengthMax) {
     for (const [start, end] of outer.ranges) out.append(input.bytes, start, end)
     return
   }
+  const { singled = [] } = layout
+  // The entry of a map is not among the types, and adds no name to a path.
+  const index = singled.length === 0 ? -1 : layout.types.indexOf(outer.message)
   for (const occurrence of occurrencesOf(input, layout, outer)) {
-    const { tag, message } = occurrence
+    const { tag, message, isAgain = false } = occurrence
+    const name = index < 0 ? undefined : outer.message[1].find(field => field[2] === tag >>> 3)?.[0]
+    if (isAgain && singled.includes(`${index} ${name}`)) lose([name!])
     putVarint(out, tag | 0, 0)
     const body = message !== null && (tag & 7) === wire.length ? openHead(out) : 0
-    merge(input, layout, occurrence, out, depth + 1)
+    merge(input, layout, occurrence, out, depth + 1, name === undefined ? lose : path => lose([name, ...path]))
     if (body > 0) closeHead(out, body, out.used - body)
     else if (message !== null) putVarint(out, (tag + 1) | 0, 0)
   }
@@ -59,8 +69,12 @@ function occurrencesOf(input: WireInput, layout: Layout, { message, ranges }: Oc
       const key = field?.oneof === undefined ? tag >>> 3 : ~field.oneof
       if (isKnown && field.isMap) single.set(`${key} ${keyIn(input, layout, inner!, range)}`, { tag, message: inner, ranges: [range] })
       else if (!isKnown || field.isRepeated) repeated.push({ tag, message: inner, ranges: [range] })
-      else if (inner !== null && single.get(key)?.tag === tag) single.get(key)!.ranges.push(range)
-      else single.set(key, { tag, message: inner, ranges: [range] })
+      else if (single.get(key)?.tag !== tag) single.set(key, { tag, message: inner, ranges: [range] })
+      else {
+        const ranges = inner === null ? [] : single.get(key)!.ranges
+        ranges.push(range)
+        single.set(key, { tag, message: inner, ranges, isAgain: true })
+      }
     }
   }
   return [...single.values(), ...repeated]

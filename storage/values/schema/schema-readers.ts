@@ -30,10 +30,9 @@ export interface FileSchemas {
   readonly connect?: ReadonlyMap<SchemaRef, object>
   /**
    * For the format `auto`: the newest version of each schema that the records use. The map's key names the part of the record (key or
-   * value) and the schema's id or GUID, as `schemaKey` in `storage/values/auto/marks.ts` builds it. Of several, the first that
-   * has a version of a value's root applies.
+   * value) and the schema's id or GUID, as `schemaKey` in `storage/values/auto/marks.ts` builds it.
    */
-  readonly newest?: ReadonlyMap<string, Layout | readonly Layout[]>
+  readonly newest?: ReadonlyMap<string, Layout>
 }
 
 export interface SchemaOptions extends RecordFormats {

@@ -92,7 +92,7 @@ export async function tryRecords(
   })
   const accepted = targetOf(target.partitions, logConfigOf(target.configs, config), context.clock.now())
   const limits = { target: accepted, recordsMax: RECORDS_MAX, failuresMax: 100, failuresBefore: 0, explains: true }
-  return await new Evaluator(plan, index, source.id, engine.layouts, config).evaluate(parts, limits, work => work(job))
+  return await new Evaluator(plan, index, source, engine.layouts, config).evaluate(parts, limits, work => work(job))
 }
 
 export function shownFailure(source: string, { partition, offset, kind, field, detail }: Failure): DerivedFailure {

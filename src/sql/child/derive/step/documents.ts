@@ -8,7 +8,7 @@ import type { RecordCursor } from '../../../../../protocol/records/record.ts'
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
 import { readingOf, withDeclaredTypes } from '../../../../../storage/values/auto/readings.ts'
 import { AvroPrinter } from '../../../../../storage/values/documents/avro-printer.ts'
-import { isUnresolved, notTextName } from '../../../../../storage/values/documents/document-printer.ts'
+import { isUnresolved } from '../../../../../storage/values/documents/document-printer.ts'
 import type { DocumentPrinter, Selection } from '../../../../../storage/values/documents/document-printer.ts'
 import { ProtobufPrinter } from '../../../../../storage/values/documents/protobuf-printer.ts'
 import { braceOpen, skipPrelude } from '../../../../../storage/values/json/json-syntax.ts'
@@ -61,6 +61,7 @@ export class Documents {
   /** By row: the dotted paths of the fields whose values its printed document lacks. */
   readonly #lost = new Map<number, readonly string[]>()
   #isTooLarge = false
+  #isBare = false
 
   constructor(records: StepRecords, plan: Plan, shape: SourceShape, options: SourceOptions, out: PrintedBytes, bytesMax: number) {
     const [{ schemas, subject, message }, { copies = [], stars = [] }] = [options, shape]
@@ -89,6 +90,7 @@ export class Documents {
         const Printer = writer.format === 'avro' ? AvroPrinter : ProtobufPrinter
         const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, selection, keepsBytes, bytesMax })
         return (bytes, _start, body, end, row) => {
+          printer.isBare = this.#isBare
           const fault = printer.print(bytes, body, end)
           if (fault === null) this.#printers[row] = printer
           this.#isTooLarge = printer.isTooLarge
@@ -107,9 +109,9 @@ export class Documents {
 
   /**
    * Returns a function that passes the document of a record to `reader`, which takes the fields in `paths` from it. A value with a schema
-   * has a document only if `isPrinted` says so for its row.
+   * has a document only if `isPrinted` says so for its row. With `isParsed`, JSON functions read the fields.
    */
-  readerOf(reader: Pick<FieldCopier, 'read'>, paths: readonly (Copy | FieldText)[], isPrinted: (row: number) => boolean) {
+  readerOf(reader: Pick<FieldCopier, 'read'>, paths: readonly (Copy | FieldText)[], isPrinted: (row: number) => boolean, isParsed = false) {
     const typed = new Map<number, TypedDocument>()
     let bySchema: Map<unknown, number[]> | undefined
     const lostIn = (lost: readonly string[] | undefined): DocumentFailure | undefined => {
@@ -122,7 +124,7 @@ export class Documents {
       const found = locate(record, this.#options, this.#envelopes)
       if (typeof found === 'number') return read(record.bytes, found, record.valueEnd, hasRows)
       if (typeof found === 'object') return read(record.bytes, ...found, hasRows)
-      const printed = isPrinted(row) ? this.#print(record, row) : 'malformed'
+      const printed = isPrinted(row) ? this.#print(record, row, isParsed) : 'malformed'
       if (printed === null) return read(this.#out.bytes, this.#starts[row]!, this.#ends[row]!, hasRows) ?? lostIn(this.#lost.get(row))
       if (printed !== 'json') return printed
       if (!typed.has(row)) {
@@ -141,9 +143,11 @@ export class Documents {
   }
 
   /** Returns null if the document is now in `#out`. It tells the formats apart as `AutoReader` does. */
-  #print(record: RecordCursor, row: number): AsBytesReason | 'size' | 'json' | null {
+  #print(record: RecordCursor, row: number, isBare = false): AsBytesReason | 'size' | 'json' | null {
     const [out, dispatch] = [this.#out, this.#dispatch]
-    if (this.#ends[row]! > 0) return null
+    // A document with an unresolved value has two forms.
+    if (this.#ends[row]! > 0 && !this.#lost.has(row)) return null
+    this.#isBare = isBare
     if (out.used > KEPT_BYTES_MAX) this.#ends.fill((out.used = 0))
     this.#starts[row] = out.used
     const reason = dispatch.read(record, row)
@@ -189,11 +193,11 @@ function selectionOf(whole: readonly FieldPath[], lists: readonly FieldPath[], d
   }
 }
 
-/** Whether reading a field needs the lost one. An unresolved value can be part of a text, and be copied unless it is an invalid text. */
+/** Whether reading a field needs the lost one. An unresolved value can be part of a text, and be copied. */
 function needs(field: Copy | FieldText, lost: string): boolean {
   const [path, place] = [field.path.join('.'), isUnresolved(lost) ? lost.slice(0, lost.lastIndexOf('.')) : lost]
   const other = place.replaceAll('.*', '')
   if (lost === '*' || path.startsWith(`${other}.`)) return true
-  if (!isUnresolved(lost) || (lost.endsWith(notTextName) && !('form' in field))) return `${other}.`.startsWith(`${path}.`)
+  if (!isUnresolved(lost)) return `${other}.`.startsWith(`${path}.`)
   return 'form' in field && other === path && !place.endsWith('.*')
 }

@@ -37,7 +37,7 @@ export class FieldTexts {
       else out.append(other, 0, other.length)
     }
     const paths = texts.filter(text => text !== null)
-    const read = documents.readerOf(reader, paths, () => true)
+    const read = documents.readerOf(reader, paths, () => true, isParsed)
     const print = (failure: DocumentFailure | undefined): DocumentFailure | undefined => {
       if (typeof failure === 'string') return failure
       for (let at = 0; at < fields.length; at++) {
