@@ -3,7 +3,7 @@
 # Bayou as a small image that runs without privileges on a read-only root file system.
 #
 #   docker build -t bayou:0.11.0 .
-#   docker run --rm --read-only -v /tmp -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -v bayou-data:/var/lib/bayou bayou:0.11.0 --table-value-format auto --http-api write
+#   docker run --rm --read-only -v /tmp -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -v bayou-data:/var/lib/bayou bayou:0.11.0 --http-api write
 #
 # `--http-api write` lets the console show and change records without a password, so the ports are published to this machine only.
 # On S3 nothing is kept on a disk: pass --store s3://bucket/prefix and the AWS variables, and leave bayou-data out. /tmp is for SQL.

@@ -38,8 +38,7 @@ services:
       BAYOU_ADVERTISED_LISTENERS: HOST://127.0.0.1:9092,SERVICES://bayou:19092
       BAYOU_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,SERVICES:PLAINTEXT
       BAYOU_HTTP_API: write
-      # The fields of JSON, Avro and Protobuf messages are columns.
-      BAYOU_TABLE_VALUE_FORMAT: auto
+      # The fields of JSON, Avro and Protobuf keys are columns too.
       BAYOU_TABLE_KEY_FORMAT: auto
       # For readers of tables on this machine.
       BAYOU_STORE_S3_ADVERTISED_ENDPOINT: http://127.0.0.1:7070

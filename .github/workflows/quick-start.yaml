@@ -51,7 +51,7 @@ jobs:
           name: tarball
       - run: npm install --global --ignore-scripts ./bayou-*.tgz && bayou --version
       - run: |
-          bayou serve --table-value-format auto &
+          bayou serve &
           curl --fail --silent --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:9644/health/ready
           printf '{"country":"fr","amount":3.5}\n{"country":"de","amount":2}\n{"country":"fr","amount":4}\n' | bayou produce orders
           bayou sql 'SELECT country, sum(amount) AS total FROM orders GROUP BY country ORDER BY country' | grep 'fr,7.5'
@@ -78,7 +78,7 @@ jobs:
           package-manager-cache: false
       - run: npm ci
       - run: |
-          npm start -- --table-value-format auto &
+          npm start &
           curl --fail --silent --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:9644/health/ready
           echo '{"country":"fr","amount":3.5}' | node bin/bayou.js produce orders
           node bin/bayou.js sql 'SELECT country, amount FROM orders' | grep 'fr,3.5'

@@ -1,3 +1,3 @@
 # The topics of the connectors are <topic.prefix>.<schema or database>.<table>.
 topic.defaults: |
-  shop.*,avro.*,mysql.*,mariadb.* bayou.value.format=auto bayou.current.table=true
+  shop.*,avro.*,mysql.*,mariadb.* bayou.current.table=true

@@ -5,7 +5,7 @@ import { start } from 'bayou'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 
 test('a consumer receives the order that was sent', async () => {
-  await using broker = await start({ 'table.value.format': 'auto' })
+  await using broker = await start()
   const kafka = new Kafka({ brokers: [broker.address], logLevel: logLevel.ERROR })
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
   // kafkajs disconnects only after its last fetch has returned, which takes 5 s by default.

@@ -10,8 +10,6 @@ const consumer = kafka.consumer({ groupId: 'unify', maxWaitTimeInMs: 200 })
 const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 })
 await Promise.all([admin.connect(), consumer.connect(), producer.connect()])
 const configEntries = [
-  // The fields of the messages become columns of the table.
-  { name: 'bayou.value.format', value: 'auto' },
   { name: 'bayou.table.flush.interval.ms', value: '1000' },
 ]
 await admin.createTopics({ topics: [{ topic: 'sales', configEntries }] })

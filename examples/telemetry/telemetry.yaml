@@ -46,7 +46,6 @@ topics:
   - name: otlp_spans
     configs:
       <<: &otlp
-        bayou.value.format: auto
         bayou.value.subject: otlp
         bayou.value.json.hints: '**.*UnixNano:epoch-nanos,**.intValue:bigint,**.doubleValue:double'
       bayou.value.message: TracesData

@@ -180,7 +180,7 @@ authorization:
 # Topics. Missing topics are created. Existing topics get the listed configs, and additional partitions if they have too few.
 #   - name: orders
 #     partitions: 12
-#     configs: { retention.ms: 604800000, bayou.value.format: auto }
+#     configs: { retention.ms: 604800000 }
 #     # Must be true for changes that make an existing topic retain less data, such as a shorter retention or enabling compaction.
 #     allowDataLoss: false
 topics: []

@@ -27,7 +27,6 @@ export function serve(command: Command, cli: Cli): void {
     processes: 'brokers to run on this machine (default: 1)',
     'log.level': 'error, warn, info or debug (default: info)',
     'num.partitions': 'partitions per new topic (default: 1)',
-    'table.value.format': 'auto maps fields to columns (default: bytes)',
     'table.flush.interval.ms': 'maximum time between commits (default: 60000)',
   }
   addHelpForAll(addFlags(command, shown))

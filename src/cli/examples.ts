@@ -1,8 +1,8 @@
 /** The examples in the help, by command. */
 export const examples: Readonly<Record<string, readonly string[]>> = {
-  serve: ['bayou serve --store s3://my-bucket/bayou --table-value-format auto'],
+  serve: ['bayou serve --store s3://my-bucket/bayou'],
   'topics list': ['bayou topics list --all'],
-  'topics create': ['bayou topics create orders -p 6 --config bayou.value.format=auto'],
+  'topics create': ['bayou topics create orders -p 6 --config retention.ms=86400000'],
   'topics describe': ['bayou topics describe orders'],
   'topics alter': ['bayou topics alter orders --config retention.ms=604800000'],
   'topics trim': ['bayou topics trim orders --partition 0 --before 1000'],

@@ -27,7 +27,7 @@ export class JsonCheck {
       const fault = value && faultOf(value)
       if (fault === null || this.#faulty++ > 0) continue
       await sent()
-      this.#hasColumns = await this.#askForColumns()
+      this.#hasColumns = await this.#askForColumns(this.#lines === 1 && !/^\s*[[{]/.test(value!.toString('latin1', 0, 64)))
       if (this.#hasColumns)
         this.#warn(`line ${line} is ${fault}: it is sent unchanged, and queries can read it only from the \`value\` column`)
     }
@@ -38,10 +38,11 @@ export class JsonCheck {
       this.#warn(`${this.#faulty} of ${this.#lines} lines will have empty typed columns in ${this.#topic}`)
   }
 
-  async #askForColumns(): Promise<boolean> {
+  /** Plain text is as ordinary as JSON, unless the user has chosen a format with columns. */
+  async #askForColumns(isPlainText: boolean): Promise<boolean> {
     try {
       const { configs } = await this.#api.call('GET /topics/:topic/configs', { topic: this.#topic })
-      return configs.some(({ name, value }) => name === 'bayou.value.format' && value !== 'bytes')
+      return configs.some(({ name, value, source }) => name === 'bayou.value.format' && value !== 'bytes' && !(isPlainText && source === 'default'))
     } catch (error) {
       // A producer may lack the permission to read configs. Any other failure is reported when the records are sent.
       if (error instanceof ApiError) return false

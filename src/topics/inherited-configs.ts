@@ -15,7 +15,7 @@ import type { Config } from '../config/settings.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Origins } from './describe-configs.ts'
 import { formatsOfTable } from './table-formats.ts'
-import { configsOf, defaultTopicConfig, topicConfigDefinition } from './topic-configs.ts'
+import { defaultTopicConfig, topicConfigDefinition } from './topic-configs.ts'
 
 type Configs = Readonly<Record<string, string>>
 
@@ -52,8 +52,10 @@ export class InheritedConfigs {
   /** Returns the record by which a shard of this broker works. If that differs from `topic`, the journal gets the difference. */
   forShard(topic: TopicRecord, { isFirst, table }: ShardFacts): TopicRecord {
     if (!inherits(topic)) return topic
-    if (table !== undefined)
-      this.#found.set(topic.id, formatsOfTable(table, { ...firstDefaults, ...this.#given, ...configsOf(topic) }, this.#config))
+    if (table !== undefined) {
+      const configs = { ...firstDefaults, ...this.#given, ...topic.inherited, ...topic.configs }
+      this.#found.set(topic.id, formatsOfTable(table, configs, this.#config))
+    }
     const inherited = this.#changed(topic, isFirst)
     if (inherited === null) this.#found.delete(topic.id)
     else if (this.#journal.state.topics.has(topic.id)) void this.#store(topic.id, isFirst)

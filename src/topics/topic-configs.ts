@@ -6,6 +6,7 @@
 import { UNKNOWN_TOPIC_CONFIG } from '../../protocol/error-text.ts'
 import { TABLE_RETENTION_AS_TOPIC } from '../../storage/retention-rule.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { firstDefaults } from '../../storage/journal/first-defaults.ts'
 import { SHARDS_MAX, shardConfig } from '../../storage/journal/shards.ts'
 import { settingOf } from '../config/settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
@@ -449,9 +450,12 @@ export function configsWithoutEffect(own: Readonly<Record<string, string>>, conf
   })
 }
 
-/** The configs for which the settings of this broker do not count: the topic's own, and those that it has inherited. */
+/**
+ * The configs for which the settings of this broker do not count: the topic's own, and those that it has inherited. A record that states no
+ * value format is from an earlier release, and its table has bytes until its leader says otherwise.
+ */
 export function configsOf({ configs, inherited }: Pick<TopicRecord, 'configs' | 'inherited'>): TopicRecord['configs'] {
-  return inherited === undefined ? configs : { ...inherited, ...configs }
+  return { 'bayou.value.format': firstDefaults['bayou.value.format']!, ...inherited, ...configs }
 }
 
 /** The value in force: the topic's own, else the broker's. */

@@ -187,7 +187,7 @@ securityContext:
 {{- with .Values.authorization.acls }}{{- $_ := set $own "acls" (join ";" .) -}}{{- end -}}
 {{- end -}}
 {{- if .Values.trial -}}
-{{- $_ := merge $own (dict "table.value.format" "auto" "table.key.format" "auto") -}}
+{{- $_ := merge $own (dict "table.key.format" "auto") -}}
 {{- end -}}
 {{- if include "bayou.isOpenTrial" . }}{{ $_ := set $own "http.api" "write" }}{{ end -}}
 {{- range $name, $value := .Values.config }}
