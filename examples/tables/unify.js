@@ -9,9 +9,7 @@ const admin = kafka.admin()
 const consumer = kafka.consumer({ groupId: 'unify', maxWaitTimeInMs: 200 })
 const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 })
 await Promise.all([admin.connect(), consumer.connect(), producer.connect()])
-const configEntries = [
-  { name: 'bayou.table.flush.interval.ms', value: '1000' },
-]
+const configEntries = [{ name: 'bayou.table.flush.interval.ms', value: '1000' }]
 await admin.createTopics({ topics: [{ topic: 'sales', configEntries }] })
 await consumer.subscribe({ topics: ['new-york', 'paris'], fromBeginning: true })
 

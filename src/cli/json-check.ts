@@ -42,7 +42,9 @@ export class JsonCheck {
   async #askForColumns(isPlainText: boolean): Promise<boolean> {
     try {
       const { configs } = await this.#api.call('GET /topics/:topic/configs', { topic: this.#topic })
-      return configs.some(({ name, value, source }) => name === 'bayou.value.format' && value !== 'bytes' && !(isPlainText && source === 'default'))
+      return configs.some(
+        ({ name, value, source }) => name === 'bayou.value.format' && value !== 'bytes' && !(isPlainText && source === 'default'),
+      )
     } catch (error) {
       // A producer may lack the permission to read configs. Any other failure is reported when the records are sent.
       if (error instanceof ApiError) return false

@@ -87,6 +87,6 @@ test('version and help are no errors, an unknown command is', async () => {
   const help = await run('serve', '--help')
   assert.equal(help.code, 0)
   assert.match(help.out, /--table-flush-interval-ms <ms>/)
-  assert.match(help.out, /--table-value-format <format>/)
+  assert.match(help.out, /--num-partitions <number>/)
   assert.equal((await run('server')).code, 2)
 })

@@ -12,18 +12,15 @@ const guides = ['GETTING-STARTED', 'MINIO', 'BUCKET', 'KUBERNETES', 'KAFKAJS', '
   name => `docs/${name}.md`,
 )
 const START =
-  /^(?:\w+=\S+ )*(?:npm start|bayou serve (?!--config)|bayou serve  |docker run|helm (?:install|template|upgrade --install)) ?.*|npm run minio -- --serve.*|\bstart\(\{.*/gm
+  /^(?:\w+=\S+ )*(?:npm start|bayou serve (?!--config)|bayou serve  |docker run|helm (?:install|template|upgrade --install)) ?.*|npm run minio -- --serve.*|\bstart\(.*/gm
 
-test('the first pages pass the format, and leave the number of partitions to its default', () => {
+test('the first pages leave the format and the number of partitions to their defaults', () => {
   const starts = ['README.md', ...guides].flatMap(page => read(page).replaceAll('\\\n', '').match(START) ?? assert.fail(page))
-  for (const text of [...starts, read('compose.yaml')]) {
-    assert.doesNotMatch(text, /num.partitions/i)
-    assert.match(text, /table.value.format\W+auto|trial=true/i)
-  }
+  for (const text of [...starts, read('compose.yaml')]) assert.doesNotMatch(text, /num.partitions|table.value.format/i)
 })
 
 test('the embedded broker of the manual gives a restarted consumer all records', async () => {
-  const [, settings] = /start\((\{.*\})\)/.exec(read('docs/KAFKAJS.md'))!
-  await using broker = await start(JSON.parse(settings!.replaceAll("'", '"')))
+  assert.match(read('docs/KAFKAJS.md'), /await start\(\)/)
+  await using broker = await start()
   await assertRestartSkipsNothing(broker.address)
 })

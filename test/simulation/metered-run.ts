@@ -104,7 +104,8 @@ export class MeteredRun {
               tableOf,
               options: { cacheBytes: 0, compressionOf: () => 'none' },
             }),
-          configOf: topic => logConfigOf(topic.configs, config),
+          // The stand-in for Parquet has no columns.
+          configOf: topic => logConfigOf({ 'bayou.value.format': 'bytes', ...topic.configs }, config),
           options: { ...engineOptions(config, budget), ...(sharesFiles !== undefined && { sharesFiles }) },
           observer: {
             lane: { segmentWritten: () => undefined, segmentRetried: () => undefined },

@@ -11,9 +11,11 @@ import { Journal } from '../../storage/journal/journal.ts'
 import { shardIdsOf } from '../../storage/journal/shards.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
+import { formatsOf } from '../../src/topics/topic-log-config.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
 
 const auto = { '--table-value-format': 'auto' }
+const bytes = { '--table-value-format': 'bytes' }
 const FORMATS = ['bayou.value.format', 'bayou.key.format', 'bayou.value.columns.max']
 
 async function scene(t: TestContext, flags: Record<string, string>, partitions = 1, configs = {}) {
@@ -85,7 +87,7 @@ for (const how of ['restart', 'forget'] as const) {
     await world.shows(broker, 'auto,auto,500')
     await world.restart({ '--table-key-format': 'bytes' })
     assert.deepEqual(await world.write(), typed)
-    await world.restart({ '--table-value-format': 'bytes' })
+    await world.restart(bytes)
     assert.deepEqual(await world.write(), untyped)
     await world.shows(await world.restart(), 'bytes,bytes,500')
     assert.deepEqual(await world.write(), untyped)
@@ -113,7 +115,7 @@ for (const values of [['{"amount":1.50}'], ['{"amount":1}', 'no JSON'], ['{"amou
 
 for (const format of ['json', 'bytes']) {
   test(`a table of an earlier release whose last flush had the format ${format} keeps it after a merge with a malformed message`, async t => {
-    const { first, topic, write, forget, shows } = await scene(t, { '--table-flush-interval-ms': '10' }, 1, {
+    const { first, topic, write, forget, shows } = await scene(t, { ...bytes, '--table-flush-interval-ms': '10' }, 1, {
       'bayou.value.format': 'json',
     })
     await write(0, ['{"amount":1}', 'no JSON'])
@@ -140,25 +142,33 @@ for (const format of ['json', 'bytes']) {
 }
 
 test('a table of an earlier release that has left the format json stays without it', async t => {
-  const { first, write, forget, shows } = await scene(t, {}, 1, { 'bayou.value.format': 'json' })
+  const { first, write, forget, shows } = await scene(t, bytes, 1, { 'bayou.value.format': 'json' })
   await write()
   await first.services.topics.alterConfigs('t', () => ({}), {})
   await write()
   await shows(await forget(), 'bytes,bytes,200')
 })
 
-test('auto reaches existing topics, and a topic without formats costs no entry in the journal', async t => {
-  const { topic, write, restart, shows } = await scene(t, {})
+test('a new topic has columns by default', async t => {
+  const { first, write, shows } = await scene(t, {})
+  assert.deepEqual(await write(), typed)
+  await shows(first, 'auto,bytes,200')
+})
+
+test('a topic of an earlier release keeps its bytes, until the setting asks for auto', async t => {
+  const { topic, write, restart, forget, shows } = await scene(t, bytes)
   assert.deepEqual(await write(), untyped)
-  await restart({ '--table-value-format': 'bytes' })
-  assert.deepEqual([await write(), topic().inherited], [untyped, { 'retention.ms': '-1' }])
+  const upgraded = await forget()
+  await shows(upgraded, 'bytes,bytes,200')
+  assert.equal(formatsOf(topic(), upgraded.services.config).values, undefined)
+  assert.deepEqual(await write(), untyped)
   await restart(auto)
   assert.deepEqual(await write(), typed)
   await shows(await restart(), 'auto,bytes,200')
 })
 
 test('the config bytes takes the columns away, and so does the removal of the config', async t => {
-  const { first, write, restart, shows } = await scene(t, {}, 1, { 'bayou.value.format': 'auto' })
+  const { first, write, restart, shows } = await scene(t, bytes, 1, { 'bayou.value.format': 'auto' })
   await write()
   await first.services.topics.alterConfigs('t', () => ({}), {})
   await shows(await restart(), 'bytes,bytes,200')
@@ -180,7 +190,7 @@ test('a second broker without the setting shows the format, and keeps it after a
 
 test('all shards of a split topic have the format of its first shard, and their leaders do not take turns', async t => {
   const { cluster, topic, write, shows } = await scene(t, auto, 2, { 'bayou.shard.partitions': '1' })
-  const second = await cluster.add(1, { '--table-value-format': 'bytes' })
+  const second = await cluster.add(1, bytes)
   await cluster.move(shardIdsOf(topic())[1]!, second)
   assert.deepEqual([await write(1), await write(0)], [typed, typed])
   await shows(second, 'auto,bytes,200')

@@ -37,7 +37,7 @@ export const walks: Walks = {
   },
 
   async 'docs/FILES.md'(reader) {
-    await reader.sh('bayou serve --table-value-format auto')
+    await reader.sh('bayou serve')
     const rows = ['UA,2,2013-01-01T10:00:00Z', 'UA,NA,2013-01-02T10:00:00Z', 'AA,-4,2013-07-01T10:00:00Z', 'UA,10,2013-07-02T10:00:00Z']
     reader.write('flights.csv', `carrier,dep_delay,time_hour\n${rows.join('\n')}\n`)
     await reader.block('bayou produce flights', { prints: /dep_delay \(number\)/ })

@@ -3,7 +3,7 @@ import { serveWebSocket } from '../web-socket.ts'
 import { consume, produce } from './walk.ts'
 import type { Walks } from './walk.ts'
 
-const serve = 'bayou serve --table-value-format auto'
+const serve = 'bayou serve'
 const produceOrders = String.raw`printf '{"country":"fr","amount":3.5}\n{"country":"de","amount":2}\n{"country":"fr","amount":4}\n' | bayou produce orders`
 /** The pages show the tables that a terminal gets. A pipe gets CSV. */
 const totals = /^country,total\r?\nde,2\r?\nfr,7\.5\r?$/m
@@ -41,7 +41,7 @@ export const walks: Walks = {
     await reader.block('sum(amount)', { soon: /'fr', 7\.5/ })
     await reader.block('import DeltaTable', { prints: /'country': 'de'/ })
 
-    reader.write('bayou.yaml', 'table.value.format: auto\n')
+    reader.write('bayou.yaml', 'log.level: debug\n')
     await reader.block('# a flag')
     await reader.inline('bayou config', { prints: /^table\.flush\.interval\.ms +60000/m })
     await reader.block('--processes 3')

@@ -59,7 +59,7 @@ export const walks: Walks = {
   },
 
   async 'docs/CATALOGS.md'(reader) {
-    await reader.sh(`bayou serve --table-value-format auto\n${produce('orders', `'{"country":"fr","amount":3.5}'`)}`)
+    await reader.sh(`bayou serve\n${produce('orders', `'{"country":"fr","amount":3.5}'`)}`)
     await reader.block('RestCatalog', { soon: /\[\{'country': 'fr', 'amount': 3\.5\}\]/ })
   },
 }
