@@ -8,6 +8,9 @@ import { RateLimiter } from '../logging/logging.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Metrics } from './metrics.ts'
 
+/** Text and bytes can begin like JSON or like the id of a schema. */
+const plainReasons: readonly string[] = ['no-id', 'malformed', 'unknown-schema'] satisfies AsBytesReason[]
+
 export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles: FlushTroubles): EngineObserver {
   const limiter = new RateLimiter(env.clock)
   const warn: EngineObserver['warn'] = (message, fields) => {
@@ -25,13 +28,16 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
         metrics.tables.flushed(rows, bytes, millis, asBytes)
         troubles.flushed(id)
         log.debug({ topic, rows, bytes, millis: Math.round(millis), version }, 'flushed')
-        const fields = troubles.missed(id, missed)
-        if (fields.length > 0) log.warn({ topic, fields }, 'fields of messages have no column; queries find them only in `value`')
-        if (isPlain && asBytes['no-id'] !== undefined && troubles.isFirstPlain(id))
-          log.info({ topic }, 'messages get no columns, because they are not JSON objects and have no schema id')
-        const unread = Object.entries(asBytes).filter(([reason]) => isUnread(reason as AsBytesReason) && !(isPlain && reason === 'no-id'))
+        const misses = isPlain ? missed.filter(({ reason }) => reason !== 'message') : missed
+        // The names of fields can be personal data, so the log only counts them.
+        const reasons = troubles.missed(id, misses).flatMap(({ reason }) => (reason === 'ids' ? [] : reason))
+        if (reasons.length > 0)
+          log.warn({ topic, fields: reasons.length, reasons: [...new Set(reasons)] }, 'fields of messages have no column; bayou table lists them')
+        if (isPlain && plainReasons.some(reason => reason in asBytes) && troubles.isFirstPlain(id))
+          log.info({ topic }, 'messages get no columns, because they are not JSON objects and have no id of a registered schema')
+        const unread = Object.entries(asBytes).filter(([reason]) => isUnread(reason as AsBytesReason) && !(isPlain && plainReasons.includes(reason)))
         // Messages that are not JSON were already reported by the warning about fields above.
-        if (unread.length > 0 && !missed.some(({ reason }) => reason === 'message'))
+        if (unread.length > 0 && !misses.some(({ reason }) => reason === 'message'))
           warn('messages could not be read with a schema; queries find them only in `value`', { topic, ...Object.fromEntries(unread) })
       },
       trouble: ({ id, name: topic }, message, cause) => {

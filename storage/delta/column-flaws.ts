@@ -4,7 +4,7 @@
  * last change of the metadata (`metadata-changes.ts`), without malformed messages.
  */
 import { isOwnDataFile } from '../paths.ts'
-import { subjectKey, unmarkedMark, untypedMark } from '../values/auto/marks.ts'
+import { countedMark, subjectKey, unmarkedMark, untypedMark } from '../values/auto/marks.ts'
 import { parsedLack } from '../values/lack-marks.ts'
 import { keyColumn, schemaColumn } from '../values/value-fields.ts'
 import type { Metadata } from './actions.ts'
@@ -32,16 +32,21 @@ interface FlawedTable {
 export function columnFlawsIn(table: FlawedTable): ColumnFlaw[] {
   const { metadata, files } = table
   if (currentProperty in metadata.configuration) return statedLacks(metadata)
+  const flaws = statableFlawsOf(metadata, table)
+  return hasColumns(metadata) && files.some(hasMalformed) ? [...flaws, flawOfLack({ reason: 'malformed' })!] : flaws
+}
+
+/** With `auto`, messages that cannot be read may be meant as bytes, unless others have columns or the topic names a subject. */
+function statableFlawsOf(metadata: Metadata, table: FlawedTable): ColumnFlaw[] {
   const flaws = [...historyFlawsOf(metadata), ...lacksOf(table)]
-  const hasColumns = valueFieldsOf(metadata).some(({ name }) => name !== keyColumn && name !== schemaColumn)
-  if (hasColumns) return files.some(hasMalformed) ? [...flaws, flawOfLack({ reason: 'malformed' })!] : flaws
-  // Release 0.4.0 has stated this flaw for topics of plain text too.
-  const others = flaws.filter(flaw => reasonOf(flaw) !== 'message')
-  if (others.length === flaws.length || typingOf(metadata) === null) return flaws
-  const lacksSchema = marksIn(files)
-    .values()
-    .some(mark => mark.startsWith('u:') || mark.startsWith(`${subjectKey}=`))
-  return lacksSchema ? flaws : others
+  if (flaws.length === 0 || hasColumns(metadata)) return flaws
+  const marks = marksIn(table.files)
+  const mayBeBytes = (typingOf(metadata) !== null || marks.has(countedMark)) && !marks.has(`${subjectKey}=unknown`)
+  return mayBeBytes ? flaws.filter(flaw => reasonOf(flaw) !== 'message') : flaws
+}
+
+function hasColumns(metadata: Metadata): boolean {
+  return valueFieldsOf(metadata).some(({ name }) => name !== keyColumn && name !== schemaColumn)
 }
 
 /** Whether some columns have the first of several values of their field. */
@@ -66,7 +71,7 @@ export function columnFlawsOf(table: { readonly isLoaded: boolean; readonly snap
 
 /** Returns `after` with updated flaws. `table` has the files after a commit, and the metadata before it. */
 export function withColumnFlaws(after: Metadata, table: FlawedTable): Metadata {
-  return withStatedFlaws(after, [...historyFlawsOf(after), ...lacksOf(table)])
+  return withStatedFlaws(after, statableFlawsOf(after, table))
 }
 
 export function isInOtherColumn(flaw: ColumnFlaw): boolean {

@@ -26,7 +26,7 @@ const codesProperty = 'bayou.column.flaw.codes'
 
 const FROM_VALUE = 'read the original data from the value column'
 /** Release 0.10.0 decides by the problems of `repeated` and `message`, and by the last clause of that of `moved`, so these keep their wording. */
-const lackTexts: Readonly<Record<LackReason, (field: string) => string>> = {
+const lackTexts: Readonly<Record<Exclude<LackReason, 'ids'>, (field: string) => string>> = {
   limit: () =>
     `some fields have no column, because the table has reached bayou.value.columns.max, or the ${declaredColumnsMax} columns that the auto ` +
     `format allows for a schema; raise bayou.value.columns.max, or ${FROM_VALUE}`,
@@ -50,9 +50,9 @@ const lackTexts: Readonly<Record<LackReason, (field: string) => string>> = {
     'some Protobuf messages contain fields that are not in their schema; configure the producer with the schema that it actually encodes with',
 }
 
-/** Returns null if a later release has added the reason. */
+/** Returns null for ids, which are not meant to be columns, and for a reason that a later release has added. */
 export function flawOfLack(lack: Lack): ColumnFlaw | null {
-  if (!Object.hasOwn(lackTexts, lack.reason)) return null
+  if (lack.reason === 'ids' || !Object.hasOwn(lackTexts, lack.reason)) return null
   return { code: lackMark(lack), text: lackTexts[lack.reason](lack.field === undefined ? 'a column' : namesOf([lack.field])) }
 }
 

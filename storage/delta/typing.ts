@@ -28,6 +28,8 @@ export interface Typing {
    * release made every column with a text value a STRING, and such a column keeps its type.
    */
   readonly former?: readonly string[] | undefined
+  /** Absent if release 0.10.0 or an earlier one typed the table. Its STRING columns of local times and STRUCT columns of ids keep their types. */
+  readonly rules?: 2 | undefined
   /** Set while all typed files are being replaced. */
   readonly swap?: PendingSwap | undefined
   /** A hash of the changes of columns that a swap could not make. They are not tried again. */

@@ -3,7 +3,7 @@
  * schemas.
  */
 import type { DeltaTable } from '../delta/table.ts'
-import { isClosing, typingOf } from '../delta/typing.ts'
+import { isClosing, marksIn, typingOf } from '../delta/typing.ts'
 import { valueFieldsOf } from '../delta/value-columns.ts'
 import type { Clock } from '../env.ts'
 import type { EncodedFile } from '../parquet/encode.ts'
@@ -80,7 +80,9 @@ export class TypedEncoding {
     if (this.#columns?.epoch === epoch) return this.#columns
     // The swap may be due to a schema that only another shard has seen.
     this.#schemas?.newest.forget()
-    return (this.#columns = new GrowingColumns(() => valueFieldsOf(this.#shard.table.snapshot.metadata), epoch))
+    this.#columns = new GrowingColumns(() => valueFieldsOf(this.#shard.table.snapshot.metadata), epoch)
+    this.#columns.note(marksIn(this.#shard.table.snapshot.allFiles()))
+    return this.#columns
   }
 
   /** To be called after a swap. The epoch alone does not reveal every swap, because switching back to bytes resets it to 0. */

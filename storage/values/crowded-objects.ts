@@ -1,20 +1,27 @@
 /** Finds the objects that take too many of the columns of a table. */
 import { nodesBelow } from './field-node.ts'
 import type { FieldNode } from './field-node.ts'
+import { idRank, idRankOf } from './ids.ts'
 
 /** Once this share of the column limit is used, objects that look like maps get no more columns, so that some are left for later fields. */
 const mapsShare = 3 / 4
 /** With fewer names than this, a map cannot be told from an object whose fields exclude each other. */
 const keysMin = 8
 
-/**
- * Whether a field would be a map key if its object is a map. At the top level, keys are mixed with ordinary fields, so only a name with a
- * digit counts as a key.
- */
+function mayBeId(name: string): boolean {
+  return idRankOf(name) !== idRank.none
+}
+
+/** Whether the keys of a map are data, and not the names of fields that few messages have. */
+export function hasIdKeys({ parent, type, children }: FieldNode): boolean {
+  return parent === null || (type === 'struct' && 2 * [...children.keys()].filter(mayBeId).length > children.size)
+}
+
+/** Whether a field would be a map key if its object is a map. At the top level, keys are mixed with ordinary fields, so only ids count. */
 export function isKey(object: FieldNode, field: string): boolean {
   // A field that a schema declares is never a key.
   if (object.byField.get(field)?.isStated === true) return false
-  return object.parent !== null || /\d/.test(field)
+  return object.parent !== null || mayBeId(field)
 }
 
 /** Returns the objects that are used as maps, for example with ids as names, and have gained columns although columns are scarce. */

@@ -4,13 +4,14 @@
  * Why a value is in no column.
  * - `limit`: the table has `bayou.value.columns.max` columns
  * - `map`: the field is a key of a map
+ * - `ids`: the field is at the top level, and its name is an id
  * - `name`: the name is empty or too long
  * - `type`: the column has another type
  * - `number`: the column would round the number
  * - `repeated`: the object has the field twice, and the column has its first value. Only releases up to 0.7.0 wrote such rows
  * - `message`: the message is not a JSON object
  */
-export type MissReason = 'limit' | 'map' | 'name' | 'type' | 'number' | 'repeated' | 'message'
+export type MissReason = 'limit' | 'map' | 'ids' | 'name' | 'type' | 'number' | 'repeated' | 'message'
 
 export interface MissedField {
   /** Names from the top down, with dots between them. `*` stands for several. */

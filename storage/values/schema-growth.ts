@@ -10,7 +10,7 @@
  *     const leaf = columns.leaf('long', id.path)
  */
 import { CandidateTypes } from './auto/candidate-types.ts'
-import { growingMaps, isKey, largestStructs } from './crowded-objects.ts'
+import { growingMaps, hasIdKeys, isKey, largestStructs } from './crowded-objects.ts'
 import { FieldNode, nodesBelow, shapeName, sizeOf } from './field-node.ts'
 import type { Shape } from './field-node.ts'
 import type { LeafType } from './leaf-column.ts'
@@ -72,6 +72,8 @@ export class ValueSchema {
   readonly widens: boolean
   /** Set once it is certain that a new struct will become text, so that the file is encoded again. */
   losesStructs = false
+  /** Set once a map has used up the columns, so that the file is encoded again. */
+  isCrowded = false
   #columnsMax: number
   readonly #declaredMax: number
   readonly #isFixed: boolean
@@ -81,7 +83,7 @@ export class ValueSchema {
   /** Table columns that go to another field in the next encoding attempt, because that field has exactly the column's name. */
   readonly #nextOwners = new Map<FieldNode, string>()
   #isSettled = false
-  #hasNewMaps = false
+  readonly #newMaps = new Set<FieldNode>()
   #hasLateColumns = false
 
   /** `table`: columns that the table has. `added`: those that an earlier attempt to encode the same file has found. */
@@ -106,7 +108,7 @@ export class ValueSchema {
   get needsOtherTypes(): boolean {
     this.#settle()
     return (
-      this.#hasNewMaps || this.#hasLateColumns || this.#nextOwners.size > 0 || nodesBelow(this.root).some(({ wanted }) => wanted !== null)
+      this.#newMaps.size > 0 || this.#hasLateColumns || this.#nextOwners.size > 0 || nodesBelow(this.root).some(({ wanted }) => wanted !== null)
     )
   }
 
@@ -114,6 +116,16 @@ export class ValueSchema {
   get maps(): string[] {
     this.#settle()
     return Array.from(this.#maps, ({ path }) => pathName(path))
+  }
+
+  /** The paths of those `maps` that have ids as keys. */
+  get idMaps(): ColumnPath[] {
+    this.#settle()
+    return [...this.#maps].filter(hasIdKeys).map(({ path }) => path)
+  }
+
+  isMap(object: FieldNode): boolean {
+    return this.#maps.has(object)
   }
 
   /** All columns, or only what the table lacks, with the types that they should have. */
@@ -135,7 +147,7 @@ export class ValueSchema {
       if (there.isTaken && !there.isNew && there.name === field && !this.#isFixed) this.#nextOwners.set(there, field)
     }
     if (type === null) return null
-    if (this.#maps.has(parent) && isKey(parent, field)) return 'map'
+    if (parent !== this.root && this.#maps.has(parent)) return 'map'
     return this.#withinLimit(parent, field, name, type)
   }
 
@@ -145,7 +157,7 @@ export class ValueSchema {
     const [owner, usual] = [`${main.owner}:${shapeName(shape)}`, `${main.name}_${shapeName(shape)}`]
     const known = parent.byField.get(owner)
     if (known !== undefined) return known.isRenamed && known.hasShape(shape) ? known : 'name'
-    if (this.#maps.has(parent) && isKey(parent, owner)) return 'map'
+    if (parent !== this.root && this.#maps.has(parent)) return 'map'
     return this.#withinLimit(parent, owner, freeName(parent, usual), shape)
   }
 
@@ -156,9 +168,14 @@ export class ValueSchema {
       return this.#own(this.#addShape(parent, name, type), field, true)
     if (parent.refused.size < refusedMax) parent.refused.add(field)
     // A search for each refusal would take quadratic time.
-    if (this.#newStructs > 0 && (parent.refused.size & (parent.refused.size - 1)) === 0)
-      this.losesStructs ||= largestStructs(this.root).length > 0
+    if ((parent.refused.size & (parent.refused.size - 1)) !== 0) return 'limit'
+    this.losesStructs ||= this.#newStructs > 0 && largestStructs(this.root).length > 0
+    this.isCrowded ||= this.#growingMaps.includes(parent)
     return 'limit'
+  }
+
+  get #growingMaps(): FieldNode[] {
+    return growingMaps(this.root, this.leaves.length, this.#columnsMax).filter(node => !this.#maps.has(node))
   }
 
   /** Runs `infer` with the column limit for declared fields instead of the usual one. */
@@ -348,14 +365,14 @@ export class ValueSchema {
       if (node !== undefined && (type !== 'plain' || node.tableSqlType !== undefined)) node.sqlType = joinedSqlType(node.tableSqlType, type)
     }
     if (this.#isFixed) return
-    const maps = growingMaps(this.root, this.leaves.length, this.#columnsMax)
+    const maps = this.#growingMaps
     for (const node of maps.length > 0 ? maps : largestStructs(this.root)) {
       if (node.isNew) {
         node.wanted = 'string'
         node.column.sqlType = 'JSON'
       } else {
         this.#maps.add(node)
-        this.#hasNewMaps = true
+        this.#newMaps.add(node)
       }
     }
   }
@@ -366,7 +383,8 @@ export class ValueSchema {
     for (const node of parent.children.values()) {
       const { name, isNew, isTaken, sqlType } = node
       const owner = this.#nextOwners.get(node) ?? node.owner
-      if (isNew && (nextOwners.has(owner!) || (this.#maps.has(parent) && isKey(parent, owner!)))) continue
+      if (isNew && nextOwners.has(owner!)) continue
+      if (isNew && this.#newMaps.has(parent) && isKey(parent, owner!) && !this.candidates.isCommon(node)) continue
       if (isNew && node.main?.wanted != null) continue
       const wanted = node.wanted ?? node.type
       const type = isGroup(wanted) ? this.#fieldsOf(node, newOnly) : wanted

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Metadata } from '../../storage/delta/actions.ts'
-import { columnFlawsIn, columnFlawsOf, withColumnFlaws } from '../../storage/delta/column-flaws.ts'
+import { columnFlawsOf, withColumnFlaws } from '../../storage/delta/column-flaws.ts'
 import { columnFlawsProperty, flawsIn } from '../../storage/delta/flaws.ts'
 import { readCommit } from '../../storage/delta/load.ts'
 import { typingOf } from '../../storage/delta/typing.ts'
@@ -18,7 +18,7 @@ test('the flush that reaches the limit says so, leaves the property alone, and a
     await scene.flush('{"a":1,"b":2}', null, '')
     assert.equal(flawsOf(scene), '')
     const { version } = scene.snapshot
-    await scene.flush('{"a":1,"ada@example.com":2}')
+    await scene.flush('{"a":1,"ada-example":2}')
     assert.match(shownBy(scene), /^some fields have no column, because the table has reached bayou\.value\.columns\.max[^\n]*$/)
     assert.doesNotMatch(JSON.stringify(await readCommit(scene.store, location, version + 1)), /example/)
     await scene.flush('{"a":1,"c":2}')
@@ -83,13 +83,14 @@ test('the next change of columns brings the properties up to date', () =>
     assert.equal(typingOf(scene.snapshot.metadata)!.isComplete, false)
   }))
 
-test('a message of an unknown schema has fields, so the property names it, also in a table without columns', () =>
+test('bytes that begin like the id of an unknown schema are no flaw until other messages have columns', () =>
   Scene.run({ values: auto }, async scene => {
     await scene.flush(Buffer.from([0, 0, 0, 0, 77, 2]))
+    assert.deepEqual([flawsOf(scene), shownBy(scene)], ['', ''])
+    await scene.flush('{"a":1}', 'null')
     for (const flaws of [flawsOf(scene), shownBy(scene)]) assert.match(flaws, /^messages have NULL in all columns.*unknown schema/)
     assert.equal(typingOf(scene.snapshot.metadata)!.isComplete, false)
-    const ofText = { metadata: scene.snapshot.metadata, files: [{ marks: 'counted lacks:message' }] }
-    assert.deepEqual(columnFlawsIn(ofText), [], 'release 0.4.0 has marked plain text so')
+    assert.doesNotMatch(shownBy(scene), /\n/)
   }))
 
 test('plain text is no flaw until other messages have columns', () =>

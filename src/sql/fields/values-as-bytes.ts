@@ -44,6 +44,7 @@ const unreadTexts: Partial<Record<AsBytesReason, string>> = {
 const missTexts: Readonly<Record<MissReason, string>> = {
   limit: 'beyond bayou.value.columns.max',
   map: 'under keys without a column',
+  ids: 'under ids as keys',
   name: 'with a name that no column can have',
   type: 'of another type',
   number: 'that the column would round',

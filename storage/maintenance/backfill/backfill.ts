@@ -65,6 +65,8 @@ const PASSES_MAX = 4
 /** The table property shows the progress of a swap in this many steps. */
 const PROGRESS_STEPS = 10
 
+const newHistory: Pick<Typing, 'former' | 'rules'> = { former: [], rules: 2 }
+
 export interface AdvanceResult {
   readonly files: number
   readonly bytes: number
@@ -239,7 +241,7 @@ export class Backfill {
     if (typing?.swap !== undefined) return typing.swap.heirs ?? []
     // Candidate types already have their own columns. A swap that exceeds the budget cannot begin, and would only hold up other work.
     if (sumOf(files) > this.#budget) return []
-    return winningTypesIn(files, valueFieldsOf(this.#snapshot.metadata), typing === null ? [] : typing.former)
+    return winningTypesIn(files, valueFieldsOf(this.#snapshot.metadata), typing ?? newHistory)
   }
 
   /** Returns the value that the table property `Typing` should have. */
@@ -266,7 +268,7 @@ export class Backfill {
     const columns = isRebuilt ? null : settled === undefined ? plan.changed.map(path => path.join('.')) : []
     const swap =
       columns?.length === 0 ? undefined : { ...kept?.swap, columns, heirs: isRebuilt || winners.length === 0 ? undefined : winners }
-    const former = kept === null ? [] : kept.former
+    const { former, rules } = kept ?? newHistory
     return {
       format,
       epoch: before?.epoch ?? 0,
@@ -274,6 +276,7 @@ export class Backfill {
       isComplete: false,
       wasTyped: isSameMeaning && wasTyped(kept),
       former,
+      rules,
       swap,
       settled,
     }

@@ -5,10 +5,10 @@
 import { unpackStats } from '../../delta/column-stats.ts'
 import { newestRecordMs } from '../../delta/retained.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
-import { isTyped } from '../../delta/typing.ts'
+import { isTyped, marksIn } from '../../delta/typing.ts'
 import type { Typing } from '../../delta/typing.ts'
-import { isJsonShape, shapeNameOf } from '../../values/auto/winning-types.ts'
-import { parseMarks, pathText } from '../../values/auto/marks.ts'
+import { isJsonShape, jsonTextShape, localShape, shapeNameOf } from '../../values/auto/winning-types.ts'
+import { idMapsIn, parseMarks, pathText } from '../../values/auto/marks.ts'
 import { isCandidateMark, joinedCandidateMarks, parsedCandidateMark, candidateKey } from '../../values/auto/candidate-marks.ts'
 import type { CandidateType, CandidateMark } from '../../values/auto/candidate-types.ts'
 import { typeAt } from '../../values/value-fields.ts'
@@ -20,17 +20,18 @@ const FORMER_MAX = 256
 const marksByFile = new WeakMap<TableFile, readonly CandidateMark[]>()
 
 /**
- * Returns the winning types: the candidate types that are to replace the current type of their column. `former` lists the types that were
+ * Returns the winning types: the candidate types that are to replace the current type of their column. An object with ids as keys becomes text. `former` lists the types that were
  * replaced before. It is undefined if release 0.3.0 typed the table, whose STRING columns do not change by the count of rows.
  */
-export function winningTypesIn(all: readonly TableFile[], columns: readonly ValueField[], former: Typing['former']): CandidateType[] {
+export function winningTypesIn(all: readonly TableFile[], columns: readonly ValueField[], { former, rules }: Pick<Typing, 'former' | 'rules'>): CandidateType[] {
   const files = all.filter(isTyped)
+  const ofIds = idMapsIn(rules === undefined ? [] : marksIn(files)).filter(path => path.length > 0 && typeof typeAt(columns, path) === 'object')
   // The bounds of timestamps are rounded up by a millisecond.
   const newestMs = files.reduce((ms, file) => Math.max(ms, newestRecordMs(file) - 1), -1)
   const marks = joinedCandidateMarks(files.flatMap(candidateMarksOf))
-  return [...Map.groupBy(marks, ({ path }) => pathText(path)).values()].flatMap(ofColumn => {
+  const winners = [...Map.groupBy(marks, ({ path }) => pathText(path)).values()].flatMap(ofColumn => {
     const type = typeAt(columns, ofColumn[0]!.path)
-    if (type === undefined) return []
+    if (type === undefined || ofIds.some(path => path.every((name, i) => name === ofColumn[0]!.path[i]))) return []
     const candidates = ofColumn.filter(({ shape }) => isJsonShape(shape) && shape !== shapeNameOf(type))
     // The type that the newest message's schema declares wins, unless it was replaced before. Otherwise producers with two schemas would
     // flip the column back and forth.
@@ -38,10 +39,11 @@ export function winningTypesIn(all: readonly TableFile[], columns: readonly Valu
       mark => mark.kind === 'newest' && mark.number >= newestMs && former?.includes(candidateKey(mark)) !== true,
     )
     const [most] = candidates.filter(({ kind }) => kind === 'rows').sort((a, b) => b.number - a.number)
-    const mayPass = type !== 'string' || former !== undefined
+    const mayPass = type !== 'string' || (most?.shape === localShape ? rules : former) !== undefined
     const winner = declared ?? (mayPass && most !== undefined && leads(most, files, type) ? most : undefined)
     return winner === undefined ? [] : { path: winner.path, shape: winner.shape }
   })
+  return [...winners, ...ofIds.map(path => ({ path, shape: jsonTextShape }))]
 }
 
 /** Returns the list of replaced types after a swap: `former`, and the types that lose to `winners`. `columns` are those before the swap. */

@@ -10,7 +10,8 @@ import type { LeafType } from '../leaf-column.ts'
 import type { ValueSchema } from '../schema-growth.ts'
 import { SchemaDispatch, wantedOf } from '../schema/schema-dispatch.ts'
 import type { Decoder } from '../schema/schema-dispatch.ts'
-import type { RecordParts, SchemaRef } from '../schema/schema-ids.ts'
+import { findHeader, idHeaders } from '../schema/schema-ids.ts'
+import type { RecordParts, SchemaRef, Span } from '../schema/schema-ids.ts'
 import { keyParent } from '../schema/schema-readers.ts'
 import type { SchemaOptions } from '../schema/schema-readers.ts'
 import type { TypedColumns } from '../typed-columns.ts'
@@ -25,6 +26,9 @@ import { addColumns, readingOf, withDeclaredTypes } from './readings.ts'
 import { addSchemaColumn, schemaNote } from './schema-column.ts'
 import type { SchemaNote } from './schema-column.ts'
 
+/** The bytes with which a schema id, a JSON object, `null`, white space or a byte order mark begins. */
+const firstBytes = Uint8Array.from({ length: 256 }, (_, byte) => Number('\0\x01{n \t\r\n\xef'.includes(String.fromCharCode(byte))))
+
 export class AutoReader {
   readonly #part: RecordPart
   readonly #options: SchemaOptions
@@ -37,6 +41,7 @@ export class AutoReader {
   /** Schema ids that the registry does not have, or for which it did not answer. */
   readonly #missing = new Set<SchemaRef>()
   readonly #moves: { readonly moves: readonly Move[]; readonly values: LayoutReader; readonly above: ColumnPath }[] = []
+  readonly #header: Span = { start: -1, end: -1 }
   #hasDocuments = false
   #lacksSubject = false
 
@@ -80,6 +85,14 @@ export class AutoReader {
     const { subject, schemas } = this.#options
     this.#dispatch.assumed = subject === undefined ? null : (ref ?? schemas?.latestId ?? null)
     this.#lacksSubject = subject !== undefined && this.#dispatch.assumed === null
+  }
+
+  /** Whether the first byte of a value shows that it is text or bytes. That spares most of them `read`. */
+  isPlain(record: RecordParts): boolean {
+    const { bytes, valueStart, valueEnd } = record
+    if (valueStart === valueEnd || firstBytes[bytes[valueStart]!] === 1 || this.#options.subject !== undefined) return false
+    findHeader(record, idHeaders.value, this.#header)
+    return this.#header.start < 0
   }
 
   /** Fills a row's columns from the record's value or key. Returns null on success, or the reason why it must be stored as bytes. */

@@ -106,6 +106,16 @@ export function expectedGaps(marks: Iterable<string>, columns: readonly ValueFie
   return Object.fromEntries(paths.map(path => partsOf(gapMark(path, columns))))
 }
 
+/** Returns the mark which says that the object at `path` has ids as keys. */
+export function idsMark(path: ColumnPath): string {
+  return `ids:${pathText(path)}`
+}
+
+/** The paths of the `idsMark`s among `marks`. */
+export function idMapsIn(marks: Iterable<string>): ColumnPath[] {
+  return [...marks].filter(mark => mark.startsWith('ids:')).map(mark => parsedPath(mark.slice('ids:'.length)))
+}
+
 export function pathText(path: ColumnPath): string {
   return path.map(name => encodeURIComponent(name.toWellFormed())).join('/')
 }

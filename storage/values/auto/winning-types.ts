@@ -5,6 +5,13 @@ import { ownerOf } from '../value-fields.ts'
 import type { ValueField } from '../value-fields.ts'
 import type { CandidateType } from './candidate-types.ts'
 
+/** The candidate types of times without a zone, and of objects as JSON text. */
+export const [localShape, jsonTextShape] = ['local', 'json']
+const withSqlTypes = new Map<string, Pick<ValueField, 'type' | 'sqlType'>>([
+  [localShape, { type: 'timestamp', sqlType: 'TIMESTAMP' }],
+  [jsonTextShape, { type: 'string', sqlType: 'JSON' }],
+])
+
 const shapePattern =
   /^(?:list_|map_string_)*(?:struct|boolean|long|float|double|string|binary|timestamp|date|decimal_38_(?:[12]?\d|3[0-8]))$/
 
@@ -13,7 +20,7 @@ const shapePattern =
  * the marks of files (their tag `bayou.typing`), into which other programs can write anything.
  */
 export function isJsonShape(shape: string): boolean {
-  return shapePattern.test(shape)
+  return withSqlTypes.has(shape) || shapePattern.test(shape)
 }
 
 /** Returns the columns changed to their winning types, without the other columns of the same fields. A new struct has no fields yet. */
@@ -29,7 +36,7 @@ export function withWinningTypes(fields: readonly ValueField[], winners: readonl
     .map(field => {
       const winner = winnerOf(field)
       const { sqlType: _, ...bare } = field
-      if (winner !== undefined) return { ...bare, type: typeNamed(winner.shape) }
+      if (winner !== undefined) return { ...bare, ...(withSqlTypes.get(winner.shape) ?? { type: typeNamed(winner.shape) }) }
       return typeof field.type === 'string' ? field : { ...field, type: withWinningTypes(field.type, below(field)) }
     })
 }

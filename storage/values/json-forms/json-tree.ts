@@ -1,4 +1,5 @@
 /** Parses a JSON value into a tree with the positions of all values. Only those that need new columns or repeat a field use it. */
+import { idRank, idRankOf } from '../ids.ts'
 import { kind, kinds, parsedString, quote, skipSpace, skipValue } from '../json/json-syntax.ts'
 import { foundNumber } from '../json/json-numbers.ts'
 import { closingQuote } from '../json/json-strings.ts'
@@ -44,6 +45,11 @@ export function treeOf(bytes: Buffer, start: number, end: number, keepsRepeats =
   }
   // An array that has grown has room for at least 16 further items, and its copy has none.
   return { kind: found, start, end: at + 1, items: items.slice(), hasScalar: items.some(({ value }) => value.hasScalar) }
+}
+
+/** Whether the value is an object with ids as keys, which is stored as JSON text. */
+export function hasOnlyIds(value: JsonValue): boolean {
+  return value.kind === kind.object && value.items.every(({ name }) => idRankOf(name) === idRank.sure)
 }
 
 /** Whether the value is `{}` or `[]`. Some languages have one word for both, so either fits a column of objects and one of lists. */

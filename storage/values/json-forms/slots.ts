@@ -3,6 +3,7 @@
  * to. A *stray* is a value that the column of its field cannot hold, even with a wider type; it goes to a *sibling* column `<name>_<type>`.
  */
 import type { SchemaUse } from '../auto/candidate-types.ts'
+import { localShape } from '../auto/winning-types.ts'
 import { FieldNode, nodesBelow, shapeName } from '../field-node.ts'
 import type { Shape } from '../field-node.ts'
 import { isNanAt, kind, kinds, skipPrelude } from '../json/json-syntax.ts'
@@ -17,12 +18,14 @@ import { byPriority, shapeOf } from './connect-schema.ts'
 import type { Declaration } from './connect-schema.ts'
 import { hintFor } from './hints.ts'
 import type { Hint } from './hints.ts'
-import { hasScalar, treeOf } from './json-tree.ts'
+import { IdKeys } from './id-keys.ts'
+import { hasOnlyIds, hasScalar, treeOf } from './json-tree.ts'
 import type { JsonValue } from './json-tree.ts'
-import { newScan, scalarReader, scalarType, scanTime } from './scalar-readers.ts'
+import { isNumeric, newScan, scalarReader, scalarType, scanTime } from './scalar-readers.ts'
 import { Slot, newMember } from './slot.ts'
 import type { Member } from './slot.ts'
 import { holds, strayShape } from './strays.ts'
+import type { TimeKind } from './time-reader.ts'
 import { TraceTexts } from './trace-texts.ts'
 
 /** Maximum number of members without a column that are remembered per object. */
@@ -39,7 +42,7 @@ export const onlyField = 'value'
 
 export interface SlotOptions {
   readonly hints: readonly Hint[]
-  /** Set for the format `auto`. Otherwise a stray gets no column, and fewer values fit a column (`scalarReader`). */
+  /** Set for the format `auto`. Otherwise a stray gets no column. */
   readonly isAuto?: boolean
   /** The struct whose fields are those of the documents. Default: the row. */
   readonly parent?: FieldNode
@@ -62,6 +65,7 @@ export class Slots {
   /** For the document last passed to `discover`: the sibling that takes each stray (`strays.ts`), by the start position of the value. */
   readonly strays = new Map<number, Member>()
   readonly texts = new TraceTexts()
+  readonly ids: IdKeys
   /** Counts the calls of `discover` that have changed a slot. */
   version = 0
   /** Counts the changes after which earlier forms may print wrongly: a time has got a column of nanoseconds, or an object another anchor. */
@@ -70,7 +74,6 @@ export class Slots {
   readonly #schema: ValueSchema
   readonly #columns: TypedColumns
   readonly #hints: readonly Hint[]
-  readonly #isAuto: boolean
   /** The columns that already have a slot. Without this check, a field named like `at:nanos` could take another field's column. */
   readonly #taken = new Set<FieldNode>()
   readonly #scan = newScan()
@@ -81,7 +84,7 @@ export class Slots {
     this.#schema = schema
     this.#columns = columns
     this.#hints = hints
-    this.#isAuto = isAuto
+    this.ids = new IdKeys(schema, hints)
     this.takesStrays = isAuto && schema.widens
     this.root = new Slot(parent, parent.name, undefined)
     this.documents = payload === undefined ? 'object' : 'fields' in payload ? 'nullable' : 'bare'
@@ -186,7 +189,8 @@ export class Slots {
       const areNumbers = [main, sibling.slot!].every(hasNumbers)
       // Nor is an empty value, or NaN, which pandas has for a missing value of any type.
       const counts = !areNumbers && value.hasScalar && !isNanAt(this.#bytes, value.start)
-      if (counts && !isRefused && (isMap || this.#mayPass(main))) this.#schema.candidates.count(main.node, shapeName(shape))
+      const name = shape === 'timestamp' && sibling.slot!.node.sqlType === 'TIMESTAMP' ? localShape : shapeName(shape)
+      if (counts && !isRefused && (isMap || this.#mayPass(main))) this.#schema.candidates.count(main.node, name)
       return sibling.slot
     }
     return null
@@ -214,15 +218,25 @@ export class Slots {
     const { candidates } = this.#schema
     const { node } = slot
     candidates.noteText(node, slot.column!)
-    slot.countsObjects = candidates.isFound(node)
+    const isFound = candidates.isFound(node)
     slot.countKind = (bytes, start, end) => {
       const found = kinds[bytes[start]!]
       const isScalar = found === kind.number || found === kind.boolean
-      if (isNanAt(bytes, start) || (!isScalar && !slot.countsObjects)) return
+      if (isNanAt(bytes, start) || (!isScalar && !isFound)) return
       if (!hasScalar(bytes, start, end)) return candidates.countEmpty(node)
       const shape = isScalar ? scalarType(bytes, start, end, this.#scan) : strayShape(bytes, treeOf(bytes, start, end), slot.depth)
+      // A STRING column of the table keeps the digits that a DOUBLE would lose.
+      if (shape === 'double' && this.#scan.found.isRounded && !isFound) return
       // All numbers count as BIGINT, since the first fraction widens that column.
       if (shape !== 'string') candidates.count(node, found === kind.number ? 'long' : shapeName(shape))
+    }
+  }
+
+  /** Numbers in quotes may be texts, such as zip codes. So they count for STRING too, although the numeric column holds them. */
+  #watchNumbers(slot: Slot): void {
+    slot.countKind = (bytes, _start, end) => {
+      // `"NaN"` and the infinities end in a letter.
+      if (bytes[end - 2]! <= 0x39) this.#schema.candidates.countQuoted(slot.node)
     }
   }
 
@@ -230,7 +244,7 @@ export class Slots {
     if (slot.nanos !== null) return
     if (!expectsNanos(slot)) {
       const found = scanTime(slot.hint, this.#bytes, start, end, this.#scan)
-      if (found === null || (found === 'local' && slot.hint === undefined) || this.#scan.time.nanos % 1000 === 0) return
+      if (found === null || this.#scan.time.nanos % 1000 === 0) return
     }
     this.#addNanos(slot)
   }
@@ -255,8 +269,9 @@ export class Slots {
     if (miss === 'limit' || miss === 'map') this.#schema.gaps.add(object.node)
     if (slot?.node.isNew === true && isNew && this.takesStrays) this.#schema.candidates.noteFound(slot.node)
     if (slot?.node.type === 'string' && this.#mayPass(slot)) this.#watchText(slot)
-    const isTooDeep = slot?.node.type === 'string' && isNew && value.items.length > 0 && this.#mayPass(slot)
-    if (isTooDeep) this.#schema.noteSqlType(slot.node, 'JSON')
+    const isJsonText = slot?.node.type === 'string' && isNew && value.items.length > 0 && this.#mayPass(slot)
+    if (isJsonText) this.#schema.noteSqlType(slot.node, 'JSON')
+    if (slot !== null && isNumeric(slot.node.type) && this.#mayPass(slot)) this.#watchNumbers(slot)
     if (slot === null && known === undefined && object.members.size >= strangersMax) return null
     const member = known ?? newMember(field)
     object.members.set(field, member)
@@ -292,7 +307,8 @@ export class Slots {
     if (value.kind === kind.array) return { element: this.#shapeOf(first!, name, depth + 2) }
     if (hint !== undefined && hint.type !== 'map') return hint.type
     if (first === undefined) return scalarType(this.#bytes, value.start, value.end, this.#scan)
-    return hint === undefined ? 'struct' : { key: 'string', value: this.#shapeOf(first, `${name}.*`, depth + 2) }
+    if (hint === undefined) return hasOnlyIds(value) ? 'string' : 'struct'
+    return { key: 'string', value: this.#shapeOf(first, `${name}.*`, depth + 2) }
   }
 
   #take<T extends MissReason | null>(found: FieldNode | T): FieldNode | T | 'name' {
@@ -320,8 +336,15 @@ export class Slots {
   #scalarSlot(node: FieldNode, name: string, hint: Hint | undefined): Slot {
     const slot = new Slot(node, name, hint)
     slot.column = this.#leafOf(node)
-    slot.read = scalarReader(slot.column.type, hint, this.#isAuto)
+    const onTime = hint?.isDeclared === true ? undefined : (found: TimeKind): void => this.#noteZone(slot, found)
+    slot.read = scalarReader(slot.column.type, hint, onTime)
     return slot
+  }
+
+  /** A column is local if none of its times has a zone. In any other, and under a hint, a time without a zone counts as UTC. */
+  #noteZone({ node, hint }: Slot, found: TimeKind): void {
+    if (found === 'timestamp' || hint !== undefined) this.#schema.noteSqlType(node, 'plain')
+    else if (found === 'local' && (node.isNew || node.type === 'date')) this.#schema.noteSqlType(node, 'TIMESTAMP')
   }
 
   /** Computes `slot.leaves`, all leaf columns that a value of the slot fills, and returns them. Does the same for the slots below it. */
@@ -352,7 +375,7 @@ export class Slots {
 }
 
 function hasNumbers({ item, node }: Slot): boolean {
-  return item === null ? /^(long|integer|double|decimal)/.test(node.type) : hasNumbers(item)
+  return item === null ? isNumeric(node.type) : hasNumbers(item)
 }
 
 function expectsNanos({ node, hint }: Slot): boolean {

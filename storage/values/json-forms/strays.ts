@@ -8,7 +8,7 @@ import type { LeafType } from '../leaf-column.ts'
 import { remembered } from '../remembered.ts'
 import { pathLengthMax } from '../schema-growth.ts'
 import { joinedType } from '../wider-types.ts'
-import { isEmpty } from './json-tree.ts'
+import { hasOnlyIds, isEmpty } from './json-tree.ts'
 import type { JsonValue } from './json-tree.ts'
 import { neededType, newScan, scalarType } from './scalar-readers.ts'
 import type { Slot } from './slot.ts'
@@ -50,7 +50,7 @@ function shapeOf(bytes: Buffer, all: readonly JsonValue[], depth: number): Shape
     const types = new Set(values.map(({ start, end }) => scalarType(bytes, start, end, scan)))
     return types.values().reduce((a, b) => joinedType(a, b) ?? 'string')
   }
-  if (depth + 2 > pathLengthMax) return 'string'
+  if (depth + 2 > pathLengthMax || hasOnlyIds(first)) return 'string'
   if (first.kind === kind.object) return 'struct'
   const elements = values.flatMap(({ items }) => items.map(item => item.value))
   return { element: shapeOf(bytes, elements, depth + 2) }

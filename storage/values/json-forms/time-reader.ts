@@ -6,7 +6,7 @@ import type { Zone } from './time-zones.ts'
 import { daySeconds, epochPlaces, isInRange } from './times.ts'
 import type { Time } from './times.ts'
 
-type TimeKind = 'date' | 'timestamp' | 'local' | null
+export type TimeKind = 'date' | 'timestamp' | 'local' | null
 
 /**
  * Parses the text into `time`, and returns its kind. A `local` time has no zone, and is taken as UTC. A leap second becomes the following

@@ -5,6 +5,7 @@
  * Source: RFC 8259; ECMA-262, "Number::toString"; the encoder of Python's `json`.
  */
 import { nonFiniteNames } from '../../json/message-json.ts'
+import { decimalText } from '../decimals.ts'
 import { CachedView } from '../short-ranges.ts'
 import { readShortest } from './digits.ts'
 import type { TextEnd } from './json-strings.ts'
@@ -58,8 +59,22 @@ export function foundNumber(): FoundNumber {
 }
 
 /** Returns the column type for this number and others like it. A STRING column holds the number's JSON text. */
-export function numberType({ isWhole, isHuge, isRounded }: FoundNumber): 'long' | 'double' | 'string' {
-  return isWhole ? 'long' : isHuge || isRounded ? 'string' : 'double'
+export function numberType(found: FoundNumber): 'long' | 'double' | 'string' {
+  return found.isWhole ? 'long' : found.isHuge || !fitsDouble(found) ? 'string' : 'double'
+}
+
+/** A fraction may lose digits, as in any JSON parser. A whole number may not, since it can be an id. */
+export function fitsDouble({ isRounded, isWhole, isHuge, value }: FoundNumber): boolean {
+  return !isRounded || (!isWhole && !isHuge && Number.isFinite(value))
+}
+
+/** Returns a number without its exponent and without zeros at the end of its fraction: `1520` for `1.520E3`. Other texts stay. */
+export function plainDigits(text: string): string {
+  const [, sign, whole, fraction = '', exponent = 0] = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:e([+-]?\d\d?))?$/i.exec(text) ?? []
+  if (whole === undefined) return text
+  const places = fraction.length - Number(exponent)
+  const plain = decimalText(BigInt(sign + whole + fraction) * 10n ** BigInt(Math.max(0, -places)), Math.max(0, places))
+  return places > 0 ? plain.replace(/\.?0*$/, '') : plain
 }
 
 /** Reads the number at `start`. Returns the styles of a double that write it in the same way, 0 if none does, and fills in `found`. */

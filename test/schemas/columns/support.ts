@@ -73,6 +73,10 @@ export class SchemaTable extends JsonTable {
     this.encoding = new TypedEncoding(topic as never, parquet, { clock: env.clock, layouts, warn })
   }
 
+  allFiles(): never[] {
+    return []
+  }
+
   async register(subject: string, text: string, type: SchemaType = 'AVRO'): Promise<{ id: number; guid: string }> {
     return (await this.env.run(this.registry.register(subject, { type, text, references: [] }))).schema
   }

@@ -35,11 +35,11 @@ test('NaN and the infinities are doubles, and other words are not', async () => 
   )
 })
 
-test('with the format json, a DOUBLE takes no NaN in quotes, and a TIMESTAMP no date', async () => {
+test('with the format json too, a DOUBLE takes NaN in quotes, and a TIMESTAMP a date', async () => {
   const table = new JsonTable(200, [column('x', 'double'), column('at', 'timestamp')])
   const documents = ['{"x":0.5,"at":"1970-01-01T00:00:01Z"}', '{"x":"NaN","at":"1970-01-02"}', '{"x":"-Infinity"}']
   await table.flush(documents)
-  assert.deepEqual(table.columns(), { x: [0.5, null, null], at: [1_000_000n, null, null] })
+  assert.deepEqual(table.columns(), { x: [0.5, NaN, -Infinity], at: [1_000_000n, 86_400_000_000n, null] })
   assert.deepEqual((await table.consumed()).map(String), documents)
 })
 

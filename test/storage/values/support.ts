@@ -38,6 +38,10 @@ export class JsonTable {
     this.metadata = { schemaString, configuration: {} } as Metadata
   }
 
+  allFiles(): never[] {
+    return []
+  }
+
   /** Writes one file, as a broker that has just started. */
   async flush(documents: readonly (string | Uint8Array)[], rowGroupRows = 100_000): Promise<void> {
     const topic = {

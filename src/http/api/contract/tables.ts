@@ -25,7 +25,7 @@ const table = z.object({
   fieldsWithoutColumn: z.array(
     z.object({
       field: z.string(),
-      reason: z.enum(['limit', 'map', 'name', 'type', 'number', 'repeated', 'message']),
+      reason: z.enum(['limit', 'map', 'ids', 'name', 'type', 'number', 'repeated', 'message']),
       values: z.int(),
     }),
   ),

@@ -60,7 +60,7 @@ const SAMPLE_BYTES = 8 * 1024 * 1024
 const LISTED_MAX = 20
 const SCHEMAS_MAX = 100
 /** The reasons for which a whole field has no column. */
-const WITHOUT_COLUMN: ReadonlySet<LackReason | undefined> = new Set(['limit', 'map', 'name'])
+const WITHOUT_COLUMN: ReadonlySet<LackReason | undefined> = new Set(['limit', 'map', 'ids', 'name'])
 const READING_CONFIGS = ['bayou.value.subject', 'bayou.value.message', 'bayou.value.json.hints']
 
 export function inJob<T>({ parts, signal, caller }: BrokerContext, work: (job: Job) => Promise<T>): Promise<T> {
