@@ -384,7 +384,7 @@ export class ValueSchema {
       const { name, isNew, isTaken, sqlType } = node
       const owner = this.#nextOwners.get(node) ?? node.owner
       if (isNew && nextOwners.has(owner!)) continue
-      if (isNew && this.#newMaps.has(parent) && isKey(parent, owner!) && !this.candidates.isCommon(node)) continue
+      if (isNew && this.#newMaps.has(parent) && isKey(parent, owner!) && !(parent === this.root && this.candidates.isCommon(node))) continue
       if (isNew && node.main?.wanted != null) continue
       const wanted = node.wanted ?? node.type
       const type = isGroup(wanted) ? this.#fieldsOf(node, newOnly) : wanted

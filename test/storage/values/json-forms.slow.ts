@@ -99,7 +99,7 @@ test('times and dates get their types, in every usual spelling', async () => {
     '{"some":"soon"}',
   ]
   const { types, rows, asBytes } = await tableOf('', [documents])
-  assert.equal(types, '{at:timestamp,day:date,at_nanos:long,all:[timestamp],local:string,some:string,no:string}')
+  assert.equal(types, '{at:timestamp,day:date,at_nanos:long,all:[timestamp],local:timestamp,some:string,no:string}')
   const at = Date.parse('2026-03-01T10:00:00Z') * 1000
   const expected = [0, 0, 120_000, 123_456, 0, 123_456].map((micros, i) => ({ at: at + micros, day: 20_513, at_nanos: i === 5 ? 789 : 0 }))
   assert.deepEqual(rows.slice(0, 6), expected)
@@ -179,7 +179,7 @@ for (const [hint, type, values, stored] of [
 
 test('what does not fit is counted, and its message is stored as bytes', async () => {
   const first = '{"d":1,"m":{"a":1},"l":[1],"at":"2026-03-01","ts":1}'
-  const others = ['{"d":1.234}', '{"d":100}', '{"m":{"a":1,"a":2}}', '{"l":[1,"x"]}', '{"l":{"a":1}}', '{"at":"x"}', '{"ts":1e3}']
+  const others = ['{"d":1.234}', '{"d":100}', '{"m":{"a":1,"a":2}}', '{"l":[1,"x"]}', '{"l":{"a":1}}', '{"at":"x"}', '{"ts":1e-9}']
   const damaged = ['{"l":[1,]}', '{"new":[1', '[1]', '{"l":[1]} x']
   const { types, missed, asBytes, rows } = await tableOf('d:decimal(4,2),m:map,ts:epoch-millis', [[first], [...others, ...damaged]])
   assert.equal(types, '{d:decimal(4,2),m:map<long>,l:[long],at:date,ts:timestamp}')

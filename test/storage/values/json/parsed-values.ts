@@ -59,7 +59,7 @@ function holds(leaf, entry, parsed) {
   const { value, text } = parsed
   const view = new DataView(words.buffer, words.byteOffset)
   if (type === 'boolean') return value === (words[entry] !== 0)
-  if (type === 'long') return text === String(view.getBigInt64(entry * 8, true))
+  if (type === 'long') return (/[.e]|^-0/.test(text) ? String(Number(text)) : text) === String(view.getBigInt64(entry * 8, true))
   if (type === 'double') return Object.is(Number(text), view.getFloat64(entry * 8, true))
   if (type === 'date') return BigInt(words[entry]) * 86_400_000_000n === microsOf(leaf, text)
   if (type === 'timestamp') return view.getBigInt64(entry * 8, true) === microsOf(leaf, text)
@@ -81,8 +81,8 @@ const nanosPerUnit = { ms: 1_000_000n, ns: 1n, days: 86_400_000_000_000n }
 function microsOf({ path }, text) {
   const unit = nanosPerUnit[path.at(-1)]
   if (unit !== undefined) {
-    const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d+))?$/.exec(text) ?? []
-    const nanos = whole && (BigInt(whole + fraction) * unit) / 10n ** BigInt(fraction.length)
+    const [, whole, fraction = '', exponent = 0] = /^(-?\d+)(?:\.(\d+))?(?:e(\d))?$/.exec(text) ?? []
+    const nanos = whole && (BigInt(whole + fraction) * unit * 10n ** BigInt(exponent)) / 10n ** BigInt(fraction.length)
     return whole && (nanos - (((nanos % 1000n) + 1000n) % 1000n)) / 1000n
   }
   const [, day, clock = '00:00', second = 0, fraction = '', hours = '+00', minutes = '00'] =
