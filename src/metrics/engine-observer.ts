@@ -32,10 +32,15 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
         // The names of fields can be personal data, so the log only counts them.
         const reasons = troubles.missed(id, misses).flatMap(({ reason }) => (reason === 'ids' ? [] : reason))
         if (reasons.length > 0)
-          log.warn({ topic, fields: reasons.length, reasons: [...new Set(reasons)] }, 'fields of messages have no column; bayou table lists them')
+          log.warn(
+            { topic, fields: reasons.length, reasons: [...new Set(reasons)] },
+            'fields of messages have no column; bayou table lists them',
+          )
         if (isPlain && plainReasons.some(reason => reason in asBytes) && troubles.isFirstPlain(id))
           log.info({ topic }, 'messages get no columns, because they are not JSON objects and have no id of a registered schema')
-        const unread = Object.entries(asBytes).filter(([reason]) => isUnread(reason as AsBytesReason) && !(isPlain && plainReasons.includes(reason)))
+        const unread = Object.entries(asBytes).filter(
+          ([reason]) => isUnread(reason as AsBytesReason) && !(isPlain && plainReasons.includes(reason)),
+        )
         // Messages that are not JSON were already reported by the warning about fields above.
         if (unread.length > 0 && !misses.some(({ reason }) => reason === 'message'))
           warn('messages could not be read with a schema; queries find them only in `value`', { topic, ...Object.fromEntries(unread) })

@@ -108,7 +108,10 @@ export class ValueSchema {
   get needsOtherTypes(): boolean {
     this.#settle()
     return (
-      this.#newMaps.size > 0 || this.#hasLateColumns || this.#nextOwners.size > 0 || nodesBelow(this.root).some(({ wanted }) => wanted !== null)
+      this.#newMaps.size > 0 ||
+      this.#hasLateColumns ||
+      this.#nextOwners.size > 0 ||
+      nodesBelow(this.root).some(({ wanted }) => wanted !== null)
     )
   }
 

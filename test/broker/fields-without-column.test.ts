@@ -37,7 +37,8 @@ test('a field without a column is logged once, counted, and a flaw of its table'
     const id = { field: 'id', reason: 'number', values: 1 }
     const note = { field: 'note', reason: 'limit', values: 1 }
     assert.deepEqual([fieldsWithoutColumn, trouble], [[id, { ...note, values: 2 }], null])
-    const logged = () => broker.log.filter(line => String(line['msg']).includes('have no column')).map(line => [line['fields'], line['reasons']])
+    const logged = () =>
+      broker.log.filter(line => String(line['msg']).includes('have no column')).map(line => [line['fields'], line['reasons']])
     await eventually('the log', () => logged().length > 0)
     assert.deepEqual(logged(), [[2, ['number', 'limit']]])
     assert.doesNotMatch(JSON.stringify(broker.log), /"note"/)

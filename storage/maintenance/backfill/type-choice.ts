@@ -23,9 +23,15 @@ const marksByFile = new WeakMap<TableFile, readonly CandidateMark[]>()
  * Returns the winning types: the candidate types that are to replace the current type of their column. An object with ids as keys becomes text. `former` lists the types that were
  * replaced before. It is undefined if release 0.3.0 typed the table, whose STRING columns do not change by the count of rows.
  */
-export function winningTypesIn(all: readonly TableFile[], columns: readonly ValueField[], { former, rules }: Pick<Typing, 'former' | 'rules'>): CandidateType[] {
+export function winningTypesIn(
+  all: readonly TableFile[],
+  columns: readonly ValueField[],
+  { former, rules }: Pick<Typing, 'former' | 'rules'>,
+): CandidateType[] {
   const files = all.filter(isTyped)
-  const ofIds = idMapsIn(rules === undefined ? [] : marksIn(files)).filter(path => path.length > 0 && typeof typeAt(columns, path) === 'object')
+  const ofIds = idMapsIn(rules === undefined ? [] : marksIn(files)).filter(
+    path => path.length > 0 && typeof typeAt(columns, path) === 'object',
+  )
   // The bounds of timestamps are rounded up by a millisecond.
   const newestMs = files.reduce((ms, file) => Math.max(ms, newestRecordMs(file) - 1), -1)
   const marks = joinedCandidateMarks(files.flatMap(candidateMarksOf))

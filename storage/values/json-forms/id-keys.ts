@@ -25,7 +25,9 @@ export class IdKeys {
     const { children, byField } = this.#schema.root
     if (this.#columns !== children.size) {
       this.#columns = children.size
-      this.#hashes = new Set([...children.keys(), ...byField.keys()].map(name => Buffer.from(name)).map(name => hashOf(name, 0, name.length)))
+      this.#hashes = new Set(
+        [...children.keys(), ...byField.keys()].map(name => Buffer.from(name)).map(name => hashOf(name, 0, name.length)),
+      )
     }
     const hash = hashOf(bytes, start + 1, end - 1)
     if (hash >= 0 && !this.#hashes.has(hash) && this.#hints.length === 0) return true
