@@ -49,6 +49,7 @@ export function ColumnList({ label, rows }: { label: string; rows: Table['column
 const reasons: Readonly<Record<Field['reason'], string>> = {
   limit: 'The table has reached its column limit. Increase the topic config bayou.value.columns.max.',
   map: 'The field is a map key. Declare the map as a STRING column to keep all of its entries.',
+  ids: 'The keys are ids, which get no columns',
   name: 'The field name is empty or longer than 255 characters.',
   type: 'The value’s type does not match the column type.',
   number: 'The number would lose precision in its column.',
