@@ -1,8 +1,9 @@
-/** The parts of a search: its matcher and its pace. */
+/** The parts of a search: its matcher, its order and its pace. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { shownText } from '../../console/messages/shown-text.ts'
 import { resolveEscapes } from '../../src/http/api/kafka/json-escapes.ts'
+import { SearchOrder } from '../../src/http/api/kafka/search-order.ts'
 import { SearchPace } from '../../src/http/api/kafka/search-pace.ts'
 import { filterOf, matcherOf } from '../../src/http/api/kafka/text-matcher.ts'
 import { writtenBy, writtenText } from '../support/json-writers.ts'
@@ -55,24 +56,55 @@ test('any part of a shown text is found, wherever its batch is cut into pieces',
   })
 })
 
-/** Returns the time of a search through 96 MB whose reads of 1 MB take 25 ms. */
-async function searchMs(isNew: boolean, isWriting: (nowMs: number) => boolean): Promise<number> {
+test('hits come once and in the order of time, whatever their sizes and wherever a search is continued', () => {
+  // For each hit: the offsets and the time since the last one, and its size.
+  const steps = fc.array(fc.tuple(fc.integer({ min: 1, max: 900 }), fc.nat(20), fc.constantFrom(10, 900_000)), { maxLength: 25 })
+  const holds = fc.property(fc.array(steps, { minLength: 1, maxLength: 5 }), fc.integer({ min: 1, max: 40 }), (partitions, limit) => {
+    const logs = partitions.map((log, partition) => {
+      let [offset, timestamp] = [-1, 0]
+      return log.map(([offsets, ms, bytes]) => ({ record: { partition, offset: (offset += offsets), timestamp: (timestamp += ms) }, bytes }))
+    })
+    const found = []
+    let left = logs.map((log, partition) => ({ partition, from: 0, to: (log.at(-1)?.record.offset ?? 0) + 1 }))
+    while (left.some(({ from, to }) => from < to)) {
+      const order = new SearchOrder(left.map(({ partition, from, to }) => ({ partition, start: 0, offset: from, end: to })))
+      const until = found.length + limit
+      while (found.length < until && order.left.some(({ from, to }) => from < to))
+        for (const range of order.nextRound()) {
+          if (found.length === until) break
+          const hits = logs[range.partition].filter(({ record: { offset } }) => offset >= range.from && offset < range.to)
+          range.from = range.to
+          found.push(...order.add(hits, until - found.length))
+        }
+      left = order.left
+    }
+    const times = found.map(({ timestamp }) => timestamp)
+    assert.deepEqual(times, times.toSorted((a, b) => a - b))
+    for (const [at, log] of logs.entries())
+      assert.deepEqual(found.filter(({ partition }) => partition === at), log.map(({ record }) => record))
+  })
+  fc.assert(holds, { numRuns: 500 })
+})
+
+/** Returns how many times longer than its 100 reads of 25 ms a search takes, if the event loop runs each timer late by `delayMs`. */
+async function slowdown(delayMs: number, isWriting: (nowMs: number) => boolean): Promise<number> {
   let nowMs = 0
-  const clock = { monotonic: () => nowMs, sleep: (ms: number) => Promise.resolve(void (nowMs += ms)) }
-  const pace = new SearchPace({ clock: clock as never, isWriting: () => isWriting(nowMs), signal: new AbortController().signal }, isNew)
-  for (let megabytes = 1; megabytes <= 96; megabytes++) {
+  const clock = { monotonic: () => nowMs, sleep: (ms: number) => Promise.resolve(void (nowMs += ms + delayMs)) }
+  const pace = new SearchPace({ clock: clock as never, isWriting: () => isWriting(nowMs), signal: new AbortController().signal })
+  for (let read = 0; read < 100; read++) {
     nowMs += 25
-    await pace.rest(megabytes * 1e6)
+    await pace.rest()
   }
-  return nowMs
+  return nowMs / 2500
 }
 
-test('a search reads 8 MB/s while its broker writes, except for the first 16 MB of a new one', async () => {
-  assert.equal(await searchMs(false, () => true), 12_000)
-  assert.equal(await searchMs(true, () => true), 16 * 25 + 10_000)
+test('beside writes, a search rests only if the event loop is late, and never stops', async () => {
+  assert.ok((await slowdown(1, () => true)) < 1.1)
+  const [some, much] = [await slowdown(4, () => true), await slowdown(20, () => true)]
+  assert.ok(some > 2 && much > 7 && much < 9, `${some}, ${much}`)
 })
 
 test('a search has its full speed without writes, and from a second after the last one', async () => {
-  assert.equal(await searchMs(false, () => false), 96 * 25)
-  assert.equal(await searchMs(false, nowMs => nowMs <= 25), 8 * 125 + 88 * 25)
+  assert.equal(await slowdown(20, () => false), 1)
+  assert.ok((await slowdown(20, nowMs => nowMs <= 25)) < 1.5)
 })

@@ -134,7 +134,7 @@ export const recordRoutes = {
       limit: z.int().min(1).max(10_000).default(100).describe('Stop after this many matches.'),
     }),
     output: z.object({
-      records: z.array(record).describe('New matches. Empty in an event that only reports progress.'),
+      records: z.array(record).describe('New matches, oldest first. Empty in an event that only reports progress.'),
       ...searchProgress,
       undecoded: z
         .int()

@@ -20,6 +20,8 @@ export interface Range {
   from: number
   /** Exclusive; Infinity to wait for new records. */
   to: number
+  /** The timestamp of the last record that the scan has passed. */
+  reachedMs?: number
 }
 
 export interface ScanOptions {
@@ -59,8 +61,6 @@ const WAIT_MS = 5000
 export const RANGES_AT_ONCE = 16
 
 export class Scan {
-  /** Size of the batches that were read so far, without compression. */
-  openedBytes = 0
   readonly #context: Context
   readonly #options: ScanOptions
   readonly #timeSlice: TimeSlice
@@ -102,6 +102,7 @@ export class Scan {
         while (cursor.next() && cursor.offset < range.to) {
           if (cursor.offset < range.from) continue
           range.from = cursor.offset + 1
+          range.reachedMs = cursor.timestamp
           if (!visit(cursor, range)) return
           if (this.#timeSlice.isOver) await this.#timeSlice.next()
         }
@@ -125,8 +126,10 @@ export class Scan {
     const codec = header.codecOf(header.attributes(batch.bytes, 0))
     const packed = batch.bytes.subarray(header.BATCH_HEADER_SIZE)
     const records = codec === header.CODEC_NONE ? packed : await this.#unpack(codec, packed)
-    this.openedBytes += records.length
-    if (!(await this.#passesFilter(batch, records))) return false
+    if (!(await this.#passesFilter(batch, records))) {
+      batch.range.reachedMs = header.maxTimestamp(batch.bytes, 0)
+      return false
+    }
     this.#cursor.resetToRecords(batch.bytes, 0, records, 0, records.length)
     this.#opened = batch
     return true

@@ -12,6 +12,8 @@ import { asBuffer } from './record-json.ts'
 import { readerOf } from './record-reader.ts'
 import { Scan } from './scan.ts'
 import type { Range } from './scan.ts'
+import { SearchOrder } from './search-order.ts'
+import type { Hit } from './search-order.ts'
 import { SearchPace } from './search-pace.ts'
 import { filterOf, matcherOf } from './text-matcher.ts'
 import type { Matcher } from './text-matcher.ts'
@@ -25,42 +27,35 @@ export async function* searchRecords(input: Checked<Key>, context: Context): Asy
   const { limit, truncate, text, matchCase } = input
   const contains = matcherOf(text, matchCase)
   const { positions, ...leftOut } = await positionsToEnd(input, context, 'fresh copy')
-  const ranges = positions.map(({ partition, offset, end }) => ({ partition, from: offset, to: end }))
   const reader = await readerOf(input, context)
   const { decoder } = reader
   const sides = (['key', 'value'] as const).filter(side => input.in === 'all' || input.in === side)
   const isEncoded = decoder === null ? undefined : (cursor: RecordCursor) => sides.some(side => decoder.mayHaveSchema(cursor, side))
   const filter = { ...filterOf(text, matchCase), isEncoded }
-  const scan = new Scan(context, { ...scanOptions(input), filter }, ranges)
-  const pace = new SearchPace(context, input.cursor === undefined)
-  const left = (): number => ranges.reduce((sum, { from, to }) => sum + to - from, 0)
-  const total = left()
+  const scan = new Scan(context, { ...scanOptions(input), filter }, [])
+  const order = new SearchOrder(positions)
+  const pace = new SearchPace(context)
+  const total = offsetsOf(order.left)
   let hits = 0
   let reportedMs = -Infinity
   for (let records: TopicRecord[] = []; ;) {
-    const end = scan.isDone ? 'complete' : hits === limit ? 'limit' : null
+    const { left } = order
+    const scanned = total - offsetsOf(left)
+    const end = scanned === total ? 'complete' : hits === limit ? 'limit' : null
     if (end !== null || records.length > 0 || clock.monotonic() - reportedMs >= PROGRESS_MS) {
-      yield {
-        records,
-        scanned: total - left(),
-        total,
-        hits,
-        cursor: cursorOf(ranges),
-        ...(decoder && { undecoded: decoder.failures }),
-        end,
-        ...leftOut,
-      }
+      yield { records, scanned, total, hits, cursor: cursorOf(left), ...(decoder && { undecoded: decoder.failures }), end, ...leftOut }
       reportedMs = clock.monotonic()
     }
     if (end !== null) return
-    await pace.rest(scan.openedBytes)
-    const candidates: { record: TopicRecord; range: Range; isSure: boolean }[] = []
+    await pace.rest()
+    if (scan.isDone) for (const range of order.nextRound()) scan.add(range)
+    const candidates: (Hit & { isSure: boolean })[] = []
     let [bytes, sure] = [0, 0]
     await scan.read((cursor, range) => {
       const isSure = isHit(cursor, input.in, contains)
       if (!isSure && isEncoded?.(cursor) !== true) return true
       const read = reader.read(cursor, range.partition)
-      candidates.push({ record: read.record, range, isSure })
+      candidates.push({ ...read, isSure })
       bytes += read.bytes
       sure += Number(isSure)
       return hits + sure < limit && bytes < EVENT_BYTES
@@ -72,11 +67,13 @@ export async function* searchRecords(input: Checked<Key>, context: Context): Asy
     )
     const decodedHits = new Set(decoded?.filter(({ side }) => sides.includes(side)).map(({ record }) => record))
     const found = candidates.filter(({ record, isSure }) => isSure || decodedHits.has(record))
-    // Move the cursor back to the hits beyond the limit, so that a continued search finds them.
-    for (const { record, range } of found.splice(limit - hits)) range.from = Math.min(range.from, record.offset)
-    records = found.map(({ record }) => record)
+    records = order.add(found, limit - hits)
     hits += records.length
   }
+}
+
+function offsetsOf(ranges: readonly Range[]): number {
+  return ranges.reduce((sum, { from, to }) => sum + to - from, 0)
 }
 
 function isHit(cursor: RecordCursor, part: Checked<Key>['in'], contains: Matcher): boolean {
