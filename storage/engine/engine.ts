@@ -412,9 +412,10 @@ export class StorageEngine implements PartitionHost {
 
   /**
    * Deletes the records of a partition below an offset, which is at most its high watermark; null stands for the high watermark. When this
-   * resolves, consumers no longer see the records. Their rows leave the table soon after. Throws StoreErrors.
+   * resolves, consumers no longer see the records. Their rows leave the table soon after; rows that `haveExpired` may wait
+   * for the other rows of their file. Throws StoreErrors.
    */
-  async deleteRecords(topicId: TopicId, partition: number, below: Offset | null): Promise<DeleteRecordsOutcome> {
+  async deleteRecords(topicId: TopicId, partition: number, below: Offset | null, haveExpired = false): Promise<DeleteRecordsOutcome> {
     const shard = this.shardOf(topicId, partition)
     const log = shard?.partition(partition) ?? null
     if (shard === null || log === null || this.#fenced) return { kind: 'notLeader' }
@@ -424,7 +425,7 @@ export class StorageEngine implements PartitionHost {
       confirmLeadership: () => this.confirmLeadership(),
       moved: () => {
         this.#checkpoints.changed(log)
-        shard.maintenance.trim()
+        shard.maintenance.trim(!haveExpired)
       },
     })
   }
@@ -538,7 +539,7 @@ export class StorageEngine implements PartitionHost {
     const retention = new Retention({
       maintenance: services.maintenance,
       observer,
-      deleteRecords: (...args) => this.deleteRecords(...args),
+      deleteRecords: (...args) => this.deleteRecords(...args, true),
     })
     startTableChecks(services, options, () => this.#flushing(), retention)
   }

@@ -57,6 +57,8 @@ export interface MaintainedTable extends TurnTaker {
   sweep: { readonly after: string | null } | null
   /** Rows below a log start may be in the table. */
   isTrimDue: boolean
+  /** A client has deleted some of them, so they do not wait for the other rows of their files to expire. */
+  isTrimRequested: boolean
   /** Monotonic time of our last commit; null once the table has gone quiet and was merged for that reason. */
   committedAtMs: number | null
   /** `left`: a merge was postponed in favour of clients, or the store has failed. `due`: the next maintenance pass merges in any case. */

@@ -53,6 +53,7 @@ export class TableMaintenance implements MaintainedTable {
   repeatedAt = -1
   sweep: MaintainedTable['sweep'] = null
   isTrimDue = false
+  isTrimRequested = false
   committedAtMs: number | null = null
   merges: MaintainedTable['merges'] = 'done'
   awaitsCheckpoint = false
@@ -120,8 +121,9 @@ export class TableMaintenance implements MaintainedTable {
   }
 
   /** To be called when a log start has moved. Rows below it leave the table soon; those that are not flushed yet, after their flush. */
-  trim(): void {
+  trim(isRequested = false): void {
     this.isTrimDue = true
+    this.isTrimRequested ||= isRequested
     this.requestPass()
   }
 

@@ -38,14 +38,17 @@ export const deletionJob: MaintenanceJob = {
     // Set before the deletion, during which a log start may move again. Unflushed rows below a log start trigger another maintenance pass
     // when they are flushed.
     table.isTrimDue = table.shard.logs.some(log => log.flushedOffset < log.logStartOffset)
+    const { isTrimRequested } = table
+    table.isTrimRequested = false
     try {
       const wasWaiting = awaitsRestore(table.shard)
-      const done = yield* deleteBelowLogStarts(table.shard, deps)
+      const done = yield* deleteBelowLogStarts(table.shard, !isTrimRequested, deps)
       table.setBehind(deletionJob, wasWaiting || awaitsRestore(table.shard))
       return done
     } catch (error) {
       table.setBehind(deletionJob, true)
       table.isTrimDue = true
+      table.isTrimRequested ||= isTrimRequested
       throw error
     }
   },
@@ -82,16 +85,18 @@ const WAIT_SHARE = 0.1
 
 /**
  * Returns what was done, or null if there was nothing to do. Rejects if the table changed meanwhile or the store failed: then call again.
+ * `mayWait`: see `WAIT_SHARE`.
  */
 async function* deleteBelowLogStarts(
   shard: MaintainedShard,
+  mayWait: boolean,
   deps: MaintenanceDependencies,
 ): JobSteps<{ readonly files: number; readonly rewritten: number } | null> {
   if (!shard.logs.some(log => log.logStartOffset > 0 && log.flushedOffset > 0)) return null
   if (historyFromMs(shard.config, deps.env.clock.now()) === -Infinity) return null
   const done = { files: 0, rewritten: 0 }
   for (let attempt = 1; ; attempt++) {
-    const refusal = yield* carryOut(shard, yield* planDeletion(shard, deps), done, deps)
+    const refusal = yield* carryOut(shard, yield* planDeletion(shard, mayWait, deps), done, deps)
     if (refusal === null) return done.files === 0 ? null : done
     if (refusal.kind === 'suspended') throw new Error(refusal.reason)
     if (refusal.kind === 'conflict' && attempt === ATTEMPTS_MAX) throw new Error(refusal.detail)
@@ -101,27 +106,27 @@ async function* deleteBelowLogStarts(
 }
 
 /** Plans a deletion. First publishes this shard's log starts if other shards need them. */
-async function* planDeletion(shard: MaintainedShard, deps: MaintenanceDependencies): JobSteps<Deletion> {
-  const deletion = yield* rowsToDelete(shard, deps)
+async function* planDeletion(shard: MaintainedShard, mayWait: boolean, deps: MaintenanceDependencies): JobSteps<Deletion> {
+  const deletion = yield* rowsToDelete(shard, mayWait, deps)
   // Publishing is a commit, which also reads what other shards have published. Without a commit, catch up explicitly: they may have
   // rewritten the same files.
   if (deletion.published.length > 0) yield { txns: deletion.published }
   else if (shard.isSplit && deletion.cut.length > 0) await shard.table.catchUp(0)
   else return deletion
-  return yield* rowsToDelete(shard, deps)
+  return yield* rowsToDelete(shard, mayWait, deps)
 }
 
-async function* rowsToDelete(shard: MaintainedShard, deps: MaintenanceDependencies): JobSteps<Deletion> {
+async function* rowsToDelete(shard: MaintainedShard, mayWait: boolean, deps: MaintenanceDependencies): JobSteps<Deletion> {
   const { clock } = deps.env
   yield pause
   const all = new Map(shard.logs.map(log => [log.partition, log.logStartOffset]))
-  const deletion = filesBelowLogStarts(shard, all, clock.now())
+  const deletion = filesBelowLogStarts(shard, all, mayWait, clock.now())
   const { whole, cut, published } = deletion
   if (shard.config.hasCurrentTable !== true || whole.length + cut.length + published.length === 0) return deletion
   const awaited = await awaitedRows(shard, deps)
   yield pause
   const merged = new Map(Array.from(all, ([partition, start]) => [partition, Math.min(start, awaited(partition))]))
-  return filesBelowLogStarts(shard, merged, clock.now())
+  return filesBelowLogStarts(shard, merged, mayWait, clock.now())
 }
 
 /**
@@ -159,7 +164,7 @@ async function* carryOut(
   return null
 }
 
-function filesBelowLogStarts(shard: MaintainedShard, logStarts: LogStarts, nowMs: number): Deletion {
+function filesBelowLogStarts(shard: MaintainedShard, logStarts: LogStarts, mayWait: boolean, nowMs: number): Deletion {
   const { snapshot } = shard.table
   const whole: TableFile[] = []
   const cut: TableFile[] = []
@@ -190,7 +195,7 @@ function filesBelowLogStarts(shard: MaintainedShard, logStarts: LogStarts, nowMs
     const isBelow = ({ partition, last }: TableFile): boolean =>
       last < ((owns(shard, partition!) ? logStarts.get(partition!) : snapshot.txn(logStartAppId(shard.topicId, partition!))) ?? 0)
     if (slices.every(isBelow)) whole.push(file)
-    else if (mayCut(file) && !expiresSoon(file, below, shard.config.retention, nowMs)) cut.push(file)
+    else if (mayCut(file) && !(mayWait && expiresSoon(file, below, shard.config.retention, nowMs))) cut.push(file)
     else if (own.every(isBelow)) {
       for (const { partition, last } of own) {
         const appId = logStartAppId(shard.topicId, partition!)
