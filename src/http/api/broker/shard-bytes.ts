@@ -1,7 +1,5 @@
 /** The sizes of the shards that this broker leads. */
 import { isControl } from '../../../../protocol/records/batch.ts'
-import { isDerived } from '../../../../storage/journal/derivations.ts'
-import { isFirstShard } from '../../../../storage/journal/shards.ts'
 import type { LedShard } from '../../../../storage/shard/led-shard.ts'
 import { atOnce } from '../../../../storage/tasks/at-once.ts'
 import type { TableFile } from '../../../../storage/delta/snapshot.ts'
@@ -9,7 +7,7 @@ import { DeltaError } from '../../../../storage/delta/errors.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { unflushedBytes } from '../../../../storage/flush/table-position.ts'
-import { tableSizeOf } from '../../../metrics/table-sizes.ts'
+import { dataFilesOf, tableSizeOf } from '../../../metrics/table-sizes.ts'
 import { growthPerDay } from '../../../topics/growth.ts'
 import type { AdminParts } from './parts.ts'
 
@@ -18,7 +16,7 @@ const TABLES_AT_ONCE = 16
 interface ShardSize {
   readonly name: string
   readonly bytes: number
-  /** Only of a derived topic. */
+  /** A broker of release 0.10.0 reports them only for a derived topic. */
   readonly rows?: number | null
   /** Not from a broker of an earlier release. */
   readonly growth?: number | null
@@ -40,7 +38,7 @@ export async function shardBytesReport({ broker }: AdminParts, names: string): P
         name: shard.name,
         bytes: tableSizeOf(shard).bytes + unflushedBytes(shard),
         growth: growthPerDay(shard, broker.env.clock.now()),
-        ...(isDerived(shard.record) && { rows: rowsIn(shard) }),
+        rows: rowsIn(shard),
       })
     } catch (error) {
       if (!(error instanceof StoreError || error instanceof DeltaError || shard.scope.isClosed)) throw error
@@ -49,12 +47,18 @@ export async function shardBytesReport({ broker }: AdminParts, names: string): P
   return sizes
 }
 
-/** The records of a shard, without the markers of transactions. The first shard counts the table. */
+/** The committed records of a shard, without the markers of transactions. */
 function rowsIn(shard: LedShard): number | null {
-  const rows = isFirstShard(shard) && shard.table.isLoaded ? Array.from(shard.table.snapshot.allFiles(), rowsOf) : []
-  for (const { batches, flushedOffset, lastStableOffset } of shard.logs)
-    for (let at = batches.firstAtOrAfter(flushedOffset); at < batches.end && batches.lastOffset(at) < lastStableOffset; at++)
-      if (!isControl(batches.attributes(at))) rows.push(batches.lastOffset(at) + 1 - Math.max(flushedOffset, batches.baseOffset(at)))
+  const rows = Array.from(dataFilesOf(shard), rowsOf)
+  for (const { batches, flushedOffset, lastStableOffset, endedTransactions } of shard.logs) {
+    const aborted = Map.groupBy(endedTransactions.filter(({ committed }) => !committed).toReversed(), ({ producerId }) => producerId)
+    for (let at = batches.firstAtOrAfter(flushedOffset); at < batches.end && batches.lastOffset(at) < lastStableOffset; at++) {
+      const [first, own] = [Math.max(flushedOffset, batches.baseOffset(at)), aborted.get(batches.producerId(at)) ?? []]
+      while (own.length > 0 && own.at(-1)!.lastOffset < first) own.pop()
+      const isAborted = own.length > 0 && own.at(-1)!.firstOffset <= first
+      if (!isAborted && !isControl(batches.attributes(at))) rows.push(batches.lastOffset(at) + 1 - first)
+    }
+  }
   return sumOrNull(rows)
 }
 

@@ -30,7 +30,9 @@ export async function statusReport(parts: AdminParts): Promise<StatusReport> {
   const { broker, source, startedAt } = parts
   const { registry } = broker.metrics
   const sum = (name: string): Promise<number> => sumOf(registry, name)
-  const tables = source.topics().map(({ table }) => table)
+  const topics = source.topics()
+  // Nobody waits for the tables of internal topics.
+  const tables = topics.flatMap(({ internal, table }) => (internal ? [] : [table]))
   const tableBytes = await sum('bayou_table_bytes')
   const status: BrokerStatus = {
     id: broker.node.id,
@@ -50,7 +52,7 @@ export async function statusReport(parts: AdminParts): Promise<StatusReport> {
     topics: await sum('bayou_topics'),
     partitions: await sum('bayou_partitions'),
     groups: broker.groups.groupCount,
-    troubledTables: tables.filter(({ trouble }) => trouble !== null).length,
+    troubledTables: topics.filter(({ table }) => table.trouble !== null).length,
     unserved: unservedBy(broker).map(({ reason }) => reason),
     storeErrors: parts.storeMonitor.findings.flatMap(({ severity, message }) => (severity === 'error' ? [message] : [])),
     isStoreFull: parts.storeMonitor.findings.some(({ id, severity }) => id === 'store.full' && severity === 'error'),

@@ -145,7 +145,7 @@ const topicFigures = z.object({
   kind: z.enum(['plain', 'derived', 'mirror', 'attached', 'internal']),
   records: z
     .int()
-    .describe('End offset minus start offset, summed over all partitions. For a derived topic, transaction markers are excluded.'),
+    .describe('Number of committed records. It is at most the end offset minus the start offset, summed over all partitions.'),
   endOffsets: z.int().nullable().describe('Sum of the end offsets, which grows with each record. Null while any partition has no leader.'),
   bytes: z
     .int()
