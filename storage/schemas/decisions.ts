@@ -34,6 +34,9 @@ export function nextVersion(state: RegistryState, subject: string, given: Candid
   if (numbers.id !== undefined)
     throw new Refusal('not-permitted', `Subject ${subject} is not in import mode, so the registry chooses the id.`)
   const version = (state.find(subject, 'latest', true)?.version ?? 0) + 1
+  // It would look like the subject without the space, whose compatibility check it bypasses.
+  if (version === 1 && subject !== subject.trim())
+    throw new Refusal('invalid-subject', `The subject '${subject}' begins or ends with a space. Use '${subject.trim()}'.`)
   if ((numbers.version ?? version) !== version) throw invalidSchema(`the next version is ${version}, not ${numbers.version}`)
   if (version > schemaLimits.number) throw new Refusal('not-permitted', `Subject ${subject} has the highest possible version.`)
   for (const reference of given.references)

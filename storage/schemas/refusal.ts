@@ -10,6 +10,7 @@ export type RefusalKind =
   | 'version-not-deleted'
   | 'incompatible'
   | 'invalid-schema'
+  | 'invalid-subject'
   | 'too-large'
   | 'not-permitted'
   | 'referenced'

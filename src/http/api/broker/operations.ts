@@ -84,6 +84,15 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
     })
   },
 
+  async 'GET /users'(input, context) {
+    const { users, authorizer } = context.parts.broker
+    const mayManage = (name: string): boolean =>
+      authorizer?.accessOf({ type: 'User', name }, context.caller.clientHost).can('ALTER', 'CLUSTER') ?? true
+    const listed = await kafkaOperations['GET /users'](input, context)
+    const [first, second] = users.all().values().filter(mayManage).take(2)
+    return { ...listed, ...(first !== undefined && second === undefined && { lastAdministrator: first }) }
+  },
+
   async 'DELETE /users/:user'(input, context) {
     await kafkaOperations['DELETE /users/:user'](input, context)
     return { warnings: await ownerWarnings(input.user, context) }

@@ -41,7 +41,10 @@ export const securityRoutes = {
     summary: 'List the users stored in the cluster, excluding those from the sasl.users setting',
     exposes: 'records',
     input: nothing,
-    output: z.object({ users: z.array(z.object({ name: z.string(), mechanisms: z.array(mechanism) })) }),
+    output: z.object({
+      users: z.array(z.object({ name: z.string(), mechanisms: z.array(mechanism) })),
+      lastAdministrator: z.string().optional().describe('Set if only one user with a password may manage users and ACLs: its name.'),
+    }),
   },
   'PUT /users/:user': {
     id: 'setUser',

@@ -25,14 +25,17 @@ const entityTypes = { user: 'user', clientId: 'client-id', ip: 'ip' } as const
 export const securityOperations: Operations<keyof typeof securityRoutes> = {
   'GET /users': async (_, context) => ({ users: await usersOf(context, null) }),
 
-  async 'PUT /users/:user'({ user: name, password }, { kafka }) {
+  async 'PUT /users/:user'({ user: name, password }, context) {
+    // HTTP Basic authentication ends the name at its first colon.
+    if (/^\s|\s$|[:\p{Cc}]/u.test(name) && !(await usersOf(context, null)).some(user => user.name === name))
+      throw invalid(`user ${JSON.stringify(name)}: a name must not contain a colon or a control character, or begin or end with a space`)
     const iterations = scramIterations.min
     // One request per mechanism, because a request may name a user only once (KIP-554).
     for (const mechanism of scramMechanisms) {
       const salt = saltFrom(randomBytes(SALT_BYTES))
       const saltedPassword = await saltPassword(mechanism, password, salt, iterations)
       const upsertions = [{ name, mechanism: mechanismCodes[mechanism], iterations, salt, saltedPassword }]
-      check((await kafka.send(AlterUserScramCredentials, 0, { deletions: [], upsertions })).results[0]!, `user ${name}`)
+      check((await context.kafka.send(AlterUserScramCredentials, 0, { deletions: [], upsertions })).results[0]!, `user ${name}`)
     }
     return {}
   },
