@@ -1,5 +1,6 @@
 import { useState } from 'react'
 import type { ReactNode } from 'react'
+import type { PartitionLag } from '../../src/http/api/contract/groups.ts'
 import type { Input, Output } from '../../src/http/api/contract/routes.ts'
 import { api, useApi } from '../lib/api.ts'
 import { count, plural, sum } from '../lib/format.ts'
@@ -13,6 +14,9 @@ import { Loaded, Notice } from '../ui/states.tsx'
 
 type Route = 'POST /groups/:group/reset'
 type Move = Output<Route>['partitions'][number]
+
+/** The length of a cursor is limited. */
+const partitionsPerRequest = 5000
 
 const targets: Options = [
   ['earliest', 'Earliest'],
@@ -29,7 +33,19 @@ function targetOf(kind: string, amount: string): Input<Route>['to'] | null {
   return kind === 'time' ? { time: new Date(amount).getTime() } : kind === 'offset' ? { offset: Number(amount) } : { shift: Number(amount) }
 }
 
-const shiftOf = ({ from, to }: Move): number => to - (from ?? to)
+/** Returns the requests that set exactly the offsets of a preview, whatever has been produced since. */
+function requestsFor(group: string, moves: readonly Move[]): Input<Route>[] {
+  const parts = Map.groupBy(moves, ({ topic, partition }) => `${topic} ${Math.floor(partition / partitionsPerRequest)}`)
+  return Array.from(parts.values(), part => ({
+    group,
+    topic: part[0]!.topic,
+    partitions: part.map(({ partition }) => partition),
+    to: { cursor: part.map(({ partition, to }) => `${partition}:${to}`).join(',') },
+  }))
+}
+
+const keyOf = ({ topic, partition }: Pick<Move, 'topic' | 'partition'>): string => `${topic} ${partition}`
+const effectOf = (move: Move): string => `${keyOf(move)} ${move.from} ${move.to}`
 
 const columns: readonly Column<Move>[] = [
   { title: 'Topic', cell: ({ topic }) => <span className="name">{topic}</span> },
@@ -41,7 +57,8 @@ const columns: readonly Column<Move>[] = [
 
 export function ResetOffsets({ id, topics }: { id: string; topics: readonly string[] }): ReactNode {
   const { mayChange } = useSession()
-  const members = useApi('GET /groups/:group', { group: id }).data?.members.length ?? 0
+  const group = useApi('GET /groups/:group', { group: id }).data
+  const members = group?.members.length ?? 0
   const [choice, setChoice] = useState({ topic: '', partitions: '', kind: 'earliest', amount: '' })
   const { topic, kind, amount } = choice
   const to = targetOf(kind, amount)
@@ -53,8 +70,18 @@ export function ResetOffsets({ id, topics }: { id: string; topics: readonly stri
     to: to ?? 'earliest',
   }
   const preview = useApi('POST /groups/:group/reset', { ...input, preview: true }, { enabled: to !== null && mayChange, isFixed: true })
-  const reset = async (): Promise<string> =>
-    `Reset the offsets of ${plural((await api.call('POST /groups/:group/reset', input)).partitions.length, 'partition')}`
+  const reset = async (): Promise<string> => {
+    const moves = preview.data!.partitions
+    const [requests, shown] = [requestsFor(id, moves), new Set(moves.map(effectOf))]
+    for (const request of requests) {
+      const { partitions } = await api.call('POST /groups/:group/reset', { ...request, preview: true })
+      if (partitions.every(move => shown.has(effectOf(move)))) continue
+      await preview.refetch()
+      throw new Error('The group has committed, or records were deleted, since the preview. Nothing was reset. Check the new preview.')
+    }
+    for (const request of requests) await api.call('POST /groups/:group/reset', request)
+    return `Reset the offsets of ${plural(moves.length, 'partition')}`
+  }
   return (
     <FormDialog
       title="Reset offsets"
@@ -97,19 +124,24 @@ export function ResetOffsets({ id, topics }: { id: string; topics: readonly stri
           />
         )}
       </div>
-      {to !== null && mayChange && <Loaded query={preview}>{({ partitions }) => <Preview moves={partitions} />}</Loaded>}
+      {to !== null && mayChange && (
+        <Loaded query={preview}>{({ partitions }) => <Preview moves={partitions} lags={group?.partitions ?? []} />}</Loaded>
+      )}
     </FormDialog>
   )
 }
 
-function Preview({ moves }: { moves: readonly Move[] }): ReactNode {
+function Preview({ moves, lags }: { moves: readonly Move[]; lags: readonly PartitionLag[] }): ReactNode {
+  // Without a committed offset, the group is where its lag begins.
+  const unread = new Map(lags.map(row => [keyOf(row), row.endOffset === null || row.lag === null ? null : row.endOffset - row.lag]))
+  const shiftOf = (move: Move): number => move.to - (move.from ?? unread.get(keyOf(move)) ?? move.to)
   const [repeated, skipped] = [sum(moves, move => Math.max(0, -shiftOf(move))), sum(moves, move => Math.max(0, shiftOf(move)))]
   return (
     <div className="card">
       <p className="strip" role="status">
         The group will reprocess {plural(repeated, 'record')} and skip {count(skipped)}.
       </p>
-      <DataTable label="Preview" rows={moves} columns={columns} keyOf={({ topic, partition }) => `${topic} ${partition}`} pageSize={6} />
+      <DataTable label="Preview" rows={moves} columns={columns} keyOf={keyOf} pageSize={6} />
     </div>
   )
 }

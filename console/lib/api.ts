@@ -1,6 +1,7 @@
 /** The HTTP API as hooks. */
-import { QueryCache, QueryClient, useMutation, useQuery } from '@tanstack/react-query'
-import type { UseMutationResult, UseQueryResult } from '@tanstack/react-query'
+import { MutationCache, QueryCache, QueryClient, useMutation, useQuery } from '@tanstack/react-query'
+import type { UseQueryResult } from '@tanstack/react-query'
+import { useRef } from 'react'
 import { ApiError } from '../../src/http/api/contract/api-error.ts'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import type { CallKey, Input, Output } from '../../src/http/api/contract/routes.ts'
@@ -21,12 +22,15 @@ export function isPassing(error: unknown): boolean {
   return !(error instanceof ApiError) || error.status >= 500 || error.status === 429
 }
 
+/** A refused sign-in must not reload its own form, so this needs a session. */
+function checkSession(error: unknown): void {
+  const queryKey = ['GET /session', {}]
+  if (hasStatus(error, 401) && queries.getQueryState(queryKey)?.status === 'success') void queries.invalidateQueries({ queryKey })
+}
+
 export const queries: QueryClient = new QueryClient({
-  queryCache: new QueryCache({
-    onError(error, query) {
-      if (hasStatus(error, 401) && query.queryKey[0] !== 'GET /session') void queries.invalidateQueries({ queryKey: ['GET /session'] })
-    },
-  }),
+  queryCache: new QueryCache({ onError: (error, query) => query.queryKey[0] === 'GET /session' || checkSession(error) }),
+  mutationCache: new MutationCache({ onError: checkSession }),
   // A broker on this machine is there even if the browser is offline.
   defaultOptions: {
     queries: { networkMode: 'always', retry: (failures, error) => failures < 1 && isPassing(error), retryDelay: 500 },
@@ -64,12 +68,26 @@ export function useApi<Key extends CallKey>(key: Key, input: Input<Key>, reading
   })
 }
 
+interface Change<Given> {
+  /** Does nothing if the change is running or has succeeded, so that a double click makes it once. */
+  readonly start: (given: Given) => void
+  readonly error: Error | null
+  readonly isPending: boolean
+}
+
 /** After a change, everything on the screen is read again, unless `onlyReads` is set. */
-export function useChange<Given>(change: (given: Given) => Promise<unknown>, onlyReads = false): UseMutationResult<unknown, Error, Given> {
-  return useMutation({
+export function useChange<Given>(change: (given: Given) => Promise<unknown>, onlyReads = false): Change<Given> {
+  const isStarted = useRef(false)
+  const { mutate, error, isPending } = useMutation({
     mutationFn: change,
     onSuccess() {
       if (!onlyReads) void queries.invalidateQueries()
     },
+    onError: () => (isStarted.current = false),
   })
+  const start = (given: Given): void => {
+    if (!isStarted.current) mutate(given)
+    isStarted.current = true
+  }
+  return { start, error, isPending }
 }

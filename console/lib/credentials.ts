@@ -30,6 +30,7 @@ export async function fetchSignedIn(url: string, init: RequestInit, header?: str
   if (response.status === 401) {
     challenge = response.headers.get('www-authenticate') ?? ''
     if (session !== null && session.token === granted.get()?.token) endSession()
+    if (header === undefined && authorization !== null && authorization === typed.get()) forgetTyped(authorization)
   }
   return response
 }
@@ -50,12 +51,18 @@ async function renew(): Promise<void> {
   }
 }
 
+function forgetTyped(header: string): void {
+  const cause = header.startsWith('Basic') ? 'the password was changed or the user was deleted' : 'the token has expired or was replaced'
+  typed.set(null)
+  trouble = new Error(`Your session has ended, because ${cause}. Sign in again.`)
+}
+
 function endSession(cause: Error | null = null): void {
   granted.set(null)
   trouble = cause ?? new Error('Your session has ended. Sign in again.')
 }
 
-/** Why the last sign-in by the provider has failed or ended. */
+/** Why the last session has ended, or the last sign-in by the provider has failed. */
 export function signOnTrouble(): Error | null {
   return trouble
 }

@@ -7,6 +7,7 @@ import { bytes, count, plural } from '../lib/format.ts'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { SelectField } from '../ui/fields.tsx'
 import type { Options, Values } from '../ui/fields.tsx'
+import type { Outcome } from '../ui/toasts.tsx'
 import { exportFormats } from './export-formats.ts'
 import type { Selection } from './selection.ts'
 import { wholeRecord } from './whole-record.ts'
@@ -37,15 +38,15 @@ export function Export({ selection, shown }: { selection: Selection; shown: read
     else yield* api.stream('GET /topics/:topic/records/follow', { ...input, untilEnd: true, limit: recordsMax }, signal)
   }
 
-  const save = async (values: Values): Promise<string> => {
+  const save = async (values: Values): Promise<Outcome> => {
     running.current = new AbortController()
     const extension = values.text('format') === 'csv' ? 'csv' : 'jsonl'
     const format = exportFormats[extension]
     const parts = [new Blob([format.head])]
     let [total, size] = [0, 0]
-    let leftOut = ''
+    let warnings: string[] = []
     for await (const { records, warning } of recordsOf(values.text('scope'), running.current.signal)) {
-      if (warning !== undefined) leftOut = `. ${warning}`
+      if (warning !== undefined) warnings = [warning]
       parts.push(new Blob(records.map(record => format.line(record))))
       size += parts.at(-1)!.size
       if (size > bytesMax)
@@ -54,7 +55,8 @@ export function Export({ selection, shown }: { selection: Selection; shown: read
       setExported(total)
     }
     download(`${source.topic}.${extension}`, parts, format.type)
-    return `Exported ${plural(total, 'message')}${total === (search ? hitsMax : recordsMax) ? ' (export limit reached)' : leftOut}`
+    if (total === (search ? hitsMax : recordsMax)) warnings = ['The export has reached its limit. For all messages, query the table.']
+    return { title: `Exported ${plural(total, 'message')}`, warnings }
   }
 
   const from = start === 'offset' || start === 'time' ? `this ${start}` : 'the beginning'

@@ -2,7 +2,7 @@ import { Download, Inbox, Pause, Play } from 'lucide-react'
 import { useRef, useState } from 'react'
 import type { ReactNode } from 'react'
 import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
-import { useApi } from '../lib/api.ts'
+import { queries, useApi } from '../lib/api.ts'
 import { plural } from '../lib/format.ts'
 import { setParams, useRoute } from '../lib/router.ts'
 import { useSession } from '../lib/session.ts'
@@ -15,17 +15,22 @@ import { Empty, Failure, Loaded } from '../ui/states.tsx'
 import { Export } from './export.tsx'
 import { MessageTable } from './message-table.tsx'
 import { SearchResults } from './search-results.tsx'
-import { selectionOf, truncate } from './selection.ts'
+import { selectionOf, truncate, withoutDeleted } from './selection.ts'
 import type { Selection } from './selection.ts'
 import { SelectionForm } from './selection-form.tsx'
 import { useTail } from './use-tail.ts'
 
 export function MessagesTab({ topic }: { topic: TopicDetail }): ReactNode {
   const selection = selectionOf(topic.name, useRoute().params)
-  const key = JSON.stringify(selection)
+  const [submits, setSubmits] = useState(0)
+  const key = JSON.stringify([selection, submits])
+  const readAgain = (): void => {
+    queries.removeQueries({ queryKey: ['GET /topics/:topic/records'] })
+    setSubmits(submits + 1)
+  }
   return (
     <Card>
-      <SelectionForm selection={selection} partitions={topic.partitions.length} />
+      <SelectionForm selection={selection} partitions={topic.partitions.length} onSubmit={readAgain} />
       {selection.search ? (
         <SearchResults key={key} topic={topic} selection={selection} search={selection.search} />
       ) : (
@@ -47,7 +52,7 @@ function Pages({ topic, selection }: { topic: TopicDetail; selection: Selection 
   return (
     <Loaded query={query}>
       {({ records: read, hasNext, hasPrevious, next, previous }) => {
-        const records = isNewestFirst ? [...read, ...tail.records].toReversed() : read
+        const records = withoutDeleted(isNewestFirst ? [...read, ...tail.records].toReversed() : read, topic)
         const older = hasPrevious && (() => setParams({ before: previous, after: null }, 'push'))
         const newer = hasNext && !canFollow && (() => setParams({ after: next, before: null }, 'push'))
         return (

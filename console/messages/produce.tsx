@@ -48,8 +48,7 @@ function usePart(side: Part['side'], schema: TopicSchema | null, original: Topic
   const [typed, setText] = useState<string>()
   const [chosen, setEncoding] = useState<string>()
   const encoding = chosen ?? (schema?.type && !original ? 'schema' : draft.encoding)
-  const plain = side === 'key' ? encodings.slice(0, 2) : encodings
-  const options: Options = schema?.type ? [['schema', 'JSON (use schema)'], ...plain] : plain
+  const options: Options = schema?.type ? [['schema', 'JSON (use schema)'], ...encodings] : encodings
   return { side, schema, text: typed ?? (encoding === 'schema' ? decoded : null) ?? draft.text, encoding, options, setText, setEncoding }
 }
 
@@ -87,6 +86,8 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
   })
   const key = usePart('key', schemas?.key ?? null, original)
   const value = usePart('value', schemas?.value ?? null, original)
+  // An empty field means no key, except in the copy of a record whose key is empty.
+  const keepsEmptyKey = original?.key === '' && key.encoding === 'text'
   const hasMessage = value.encoding === 'schema' && value.schema?.type === 'PROTOBUF'
   const [headers, setHeaders] = useState(
     (original?.headers ?? []).map((header, id) => ({ id, name: header.key, ...draftOf(header.value) })),
@@ -94,7 +95,7 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
   const produce = async (values: Values): Promise<string> => {
     const [texts, kinds] = [values.all('header-value'), values.all('header-encoding')]
     const record = {
-      key: key.text === '' ? null : await contentOf(key),
+      key: key.text === '' && !keepsEmptyKey ? null : await contentOf(key),
       value: await contentOf(value, hasMessage ? values.text('message') : ''),
       headers: values.all('header-name').map((name, index) => ({ key: name, value: encoded(texts[index]!, kinds[index]) })),
       partition: values.number('partition'),
@@ -111,7 +112,7 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
           label="Key"
           name="key"
           className="mono"
-          placeholder="No key"
+          placeholder={keepsEmptyKey ? 'Empty key' : 'No key'}
           value={key.text}
           onChange={event => key.setText(event.target.value)}
         />

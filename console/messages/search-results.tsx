@@ -4,12 +4,12 @@ import type { ReactNode } from 'react'
 import type { TopicRecord } from '../../src/http/api/contract/records.ts'
 import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
 import { api } from '../lib/api.ts'
-import { count, plural } from '../lib/format.ts'
+import { count, plural, sentence } from '../lib/format.ts'
 import { DialogButton } from '../ui/dialogs.tsx'
 import { Empty, Failure, Notice, Skeleton } from '../ui/states.tsx'
 import { Export } from './export.tsx'
 import { MessageTable } from './message-table.tsx'
-import { truncate } from './selection.ts'
+import { truncate, withoutDeleted } from './selection.ts'
 import type { Selection } from './selection.ts'
 
 interface Progress {
@@ -19,6 +19,8 @@ interface Progress {
   readonly undecoded: number
   readonly cursor: string | null
   readonly isComplete: boolean
+  /** What an open transaction holds back. */
+  readonly warning?: string | undefined
 }
 
 interface SearchProps {
@@ -50,6 +52,7 @@ export function SearchResults({ topic, selection, search }: SearchProps): ReactN
           undecoded: undecoded + (event.undecoded ?? 0),
           cursor: event.cursor,
           isComplete,
+          warning: event.warning,
         })
       }
     } catch (failure) {
@@ -64,7 +67,8 @@ export function SearchResults({ topic, selection, search }: SearchProps): ReactN
     return () => stop.abort()
   }, [isRunning])
 
-  const { records, scanned, total, undecoded, isComplete } = progress
+  const { scanned, total, undecoded, isComplete, warning } = progress
+  const records = withoutDeleted(progress.records, topic).sort((a, b) => a.timestamp - b.timestamp)
   return (
     <>
       <div className="strip">
@@ -72,7 +76,7 @@ export function SearchResults({ topic, selection, search }: SearchProps): ReactN
         <span role="status" aria-busy={isRunning}>
           <strong>{plural(records.length, 'result')}</strong>{' '}
           <span className="muted">
-            in {isComplete ? `all ${plural(total, 'record')}` : `${count(scanned)} of ${plural(total, 'record')}`}
+            in {!isComplete ? `${count(scanned)} of` : warning === undefined ? 'all' : 'the first'} {plural(total, 'offset')}
           </span>
         </span>
         <span className="row end">
@@ -87,13 +91,18 @@ export function SearchResults({ topic, selection, search }: SearchProps): ReactN
         </span>
       </div>
       {error && <Failure error={error} />}
+      {warning && (
+        <Notice tone="warning" title="The search ends early.">
+          {sentence(warning)}
+        </Notice>
+      )}
       {undecoded > 0 && (
         <Notice title={`Keys and values that could not be decoded and were searched as raw bytes only: ${count(undecoded)}`} />
       )}
       {records.length > 0 && <MessageTable topic={topic} records={records} marked={search.text} />}
       {records.length === 0 && isRunning && <Skeleton />}
       {records.length === 0 && !isRunning && !error && (
-        <Empty icon={SearchX} title={isComplete ? 'No matching messages' : 'No matches so far'} />
+        <Empty icon={SearchX} title={isComplete && !warning ? 'No matching messages' : 'No matches so far'} />
       )}
     </>
   )

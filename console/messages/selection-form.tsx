@@ -35,13 +35,20 @@ function apply(form: HTMLFormElement): void {
     offset: start === 'offset' ? (values.number('offset') ?? 0) : null,
     time: start === 'time' ? (time === undefined ? hourAgo : Math.max(0, new Date(time).getTime())) : null,
     partition: values.text('partition'),
-    q: values.text('q'),
+    q: values.exact('q'),
     in: values.text('in'),
     case: values.optional('case') && 'yes',
   })
 }
 
-export function SelectionForm({ selection, partitions }: { selection: Selection; partitions: number }): ReactNode {
+interface SelectionFormProps {
+  readonly selection: Selection
+  readonly partitions: number
+  /** The user has asked for messages, even if the selection is the same. */
+  readonly onSubmit: () => void
+}
+
+export function SelectionForm({ selection, partitions, onSubmit }: SelectionFormProps): ReactNode {
   const { start, position, source, search } = selection
   const onChange = (event: ChangeEvent<HTMLSelectElement | HTMLInputElement>): void => apply(event.target.form!)
   // The Back button changes the URL under a text input.
@@ -55,6 +62,7 @@ export function SelectionForm({ selection, partitions }: { selection: Selection;
       onSubmit={event => {
         event.preventDefault()
         apply(event.currentTarget)
+        onSubmit()
       }}
     >
       <Select aria-label="Start" name="start" options={search ? starts.slice(1) : starts} value={start} onChange={onChange} />

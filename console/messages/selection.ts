@@ -1,5 +1,7 @@
 /** Which messages the URL asks for. */
+import type { TopicRecord } from '../../src/http/api/contract/records.ts'
 import type { Input } from '../../src/http/api/contract/routes.ts'
+import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
 import { numberParam } from '../lib/router.ts'
 
 export type Start = 'latest' | 'earliest' | 'offset' | 'time'
@@ -34,4 +36,9 @@ export function selectionOf(topic: string, params: URLSearchParams): Selection {
   // A search reads forward, so it cannot start at the newest message.
   const from = search !== null || params.get('from') === 'earliest' ? 'earliest' : 'latest'
   return { ...common, start: from, position: { from } }
+}
+
+/** Leaves out the records that the topic has lost since they were read. */
+export function withoutDeleted(records: readonly TopicRecord[], { partitions }: TopicDetail): TopicRecord[] {
+  return records.filter(({ partition, offset }) => offset >= (partitions[partition]?.startOffset ?? 0))
 }

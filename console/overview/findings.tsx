@@ -2,21 +2,27 @@ import { CircleAlert, CircleCheck, Info, RefreshCw, TriangleAlert } from 'lucide
 import type { ReactNode } from 'react'
 import type { Finding } from '../../src/http/api/contract/cluster.ts'
 import type { useApi } from '../lib/api.ts'
-import { plural, sentence } from '../lib/format.ts'
+import { ago, plural, sentence } from '../lib/format.ts'
 import { Card } from '../ui/layout.tsx'
 import { Loaded } from '../ui/states.tsx'
 
 /** The gravest first. */
 const icons = { error: CircleAlert, warning: TriangleAlert, info: Info, ok: CircleCheck }
 
-export function Findings({ query }: { query: ReturnType<typeof useApi<'GET /doctor'>> }): ReactNode {
-  const again = (
+type Doctor = ReturnType<typeof useApi<'GET /doctor'>>
+
+export function CheckAgain({ query }: { query: Doctor }): ReactNode {
+  return (
     <button type="button" className="button" aria-busy={query.isFetching} onClick={() => void query.refetch()}>
       <RefreshCw /> Check again
     </button>
   )
+}
+
+export function Findings({ query }: { query: Doctor }): ReactNode {
+  const note = `${query.data ? `Checked ${ago(query.dataUpdatedAt)}:` : 'Checks'} the object store, addresses, security, tables and clients`
   return (
-    <Card title="Doctor" note="Checks the object store, addresses, security, tables and clients" actions={again}>
+    <Card title="Doctor" note={note} actions={<CheckAgain query={query} />}>
       <Loaded query={query}>
         {({ findings }) => {
           const ordered = Object.keys(icons).flatMap(severity => findings.filter(finding => finding.severity === severity))

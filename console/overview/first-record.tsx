@@ -19,20 +19,20 @@ async function send(values: Values): Promise<void> {
     // After a first attempt that got this far.
     if (!hasCode(error, 'TOPIC_ALREADY_EXISTS')) throw error
   }
-  await api.call('POST /topics/:topic/records', { topic, records: [{ value: values.text('value') }] })
+  await api.call('POST /topics/:topic/records', { topic, records: [{ value: values.exact('value') }] })
   navigate(['topics', topic])
 }
 
 export function FirstRecord(): ReactNode {
   const { listeners, mayChange, hint } = useSession()
-  const { mutate, error, isPending } = useChange(send)
+  const { start, error, isPending } = useChange(send)
   return (
     <section className="card welcome">
       <form
         className="stack"
         onSubmit={event => {
           event.preventDefault()
-          if (!isPending) mutate(valuesOf(event.currentTarget))
+          start(valuesOf(event.currentTarget))
         }}
       >
         <div>

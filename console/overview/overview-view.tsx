@@ -2,13 +2,13 @@ import type { ReactNode } from 'react'
 import type { Finding, Overview } from '../../src/http/api/contract/cluster.ts'
 import { BrokerTable } from '../cluster/broker-table.tsx'
 import { useApi } from '../lib/api.ts'
-import { bytes, count, duration, plural, sentence, sum } from '../lib/format.ts'
+import { ago, bytes, count, duration, plural, sentence, sum } from '../lib/format.ts'
 import { Badge, Card, Page, Stat, Stats } from '../ui/layout.tsx'
 import { Loaded, Notice } from '../ui/states.tsx'
 import { BackgroundWorkCard } from './background-work.tsx'
 import { Bill } from './bill.tsx'
 import { Charts } from './charts.tsx'
-import { Findings } from './findings.tsx'
+import { CheckAgain, Findings } from './findings.tsx'
 import { FirstRecord } from './first-record.tsx'
 import { GroupCount, LargestLags } from './largest-lags.tsx'
 
@@ -50,8 +50,13 @@ export function OverviewView(): ReactNode {
               <Notice key={reason} tone={overview.health.status === 'down' ? 'danger' : 'warning'} title={sentence(reason)} />
             ))}
             {gravest !== undefined && status === gravest.severity && (
-              <Notice tone={healths[status][0]} title={`${gravest.subject}: ${sentence(gravest.message)}`}>
-                {gravest.advice} {others.length > 0 && `See Doctor below for ${plural(others.length, 'more finding')}.`}
+              <Notice
+                tone={healths[status][0]}
+                title={`${gravest.subject}: ${sentence(gravest.message)}`}
+                action={<CheckAgain query={doctor} />}
+              >
+                {gravest.advice} {others.length > 0 && `See Doctor below for ${plural(others.length, 'more finding')}. `}
+                Checked {ago(doctor.dataUpdatedAt)}.
               </Notice>
             )}
             {overview.topics === 0 ? <FirstRecord /> : <Figures overview={overview} />}

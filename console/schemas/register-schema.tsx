@@ -4,12 +4,13 @@ import { ApiError } from '../../src/http/api/contract/api-error.ts'
 import { errorOf } from '../../src/http/api/contract/http-client.ts'
 import { savedVersionIn } from '../../src/http/api/contract/saved-version.ts'
 import type { SubjectSummary } from '../../src/http/api/contract/schemas.ts'
-import { useApi } from '../lib/api.ts'
+import { api, hasStatus, useApi } from '../lib/api.ts'
 import { fetchSignedIn } from '../lib/credentials.ts'
 import { navigate } from '../lib/router.ts'
 import { DialogButton, FormDialog } from '../ui/dialogs.tsx'
 import { SelectField, TextArea, TextField } from '../ui/fields.tsx'
 import type { Values } from '../ui/fields.tsx'
+import type { Outcome } from '../ui/toasts.tsx'
 import { typeNames } from './names.ts'
 
 interface Proposal {
@@ -48,7 +49,7 @@ function RegisterSchema({ subject, type }: Proposal): ReactNode {
 }
 
 /** Uses Confluent's REST API, whose errors have another form than those of /api/v1. */
-async function register(values: Values): Promise<string> {
+async function register(values: Values): Promise<Outcome> {
   const subject = values.text('subject')
   if (/^\.\.?$/.test(subject)) throw new Error(`The subject name "${subject}" cannot be used in a URL. Choose another name.`)
   const saved = savedVersionIn(values.text('schema'))
@@ -59,6 +60,7 @@ async function register(values: Values): Promise<string> {
     ...saved,
     references: [...(saved?.references.filter(({ name }) => !references.some(given => given.name === name)) ?? []), ...references],
   }
+  const known = await versionsOf(subject)
   const response = await fetchSignedIn(`./subjects/${encodeURIComponent(subject)}/versions`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -66,10 +68,21 @@ async function register(values: Values): Promise<string> {
   })
   const text = await response.text()
   if (!response.ok && !text.startsWith('{"error_code"')) throw errorOf(response.status, text)
-  const answer = JSON.parse(text) as { id: number; error_code: number; message: string }
+  const answer = JSON.parse(text) as { id: number; version: number; warnings?: string[]; error_code: number; message: string }
   if (!response.ok) throw new ApiError(response.status, String(answer.error_code), answer.message)
+  if (known.includes(answer.version))
+    throw new Error(`This schema is already version ${answer.version} of ${subject}. Nothing was changed.`)
   navigate(['schemas', subject])
-  return `Registered with schema id ${answer.id}`
+  return { title: `Registered version ${answer.version}, with schema id ${answer.id}`, warnings: answer.warnings }
+}
+
+async function versionsOf(subject: string): Promise<number[]> {
+  try {
+    return (await api.call('GET /subjects/:subject', { subject })).versions
+  } catch (error) {
+    if (hasStatus(error, 404)) return []
+    throw error
+  }
 }
 
 function referencesOf(text: string): { name: string; subject: string; version: number }[] {

@@ -4,6 +4,7 @@ import type { ReactNode } from 'react'
 import type { AclBinding } from '../../src/http/api/contract/security.ts'
 import { api, useApi } from '../lib/api.ts'
 import { plural } from '../lib/format.ts'
+import { useRoute } from '../lib/router.ts'
 import { useSession } from '../lib/session.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
@@ -81,10 +82,11 @@ export function AclsView(): ReactNode {
 
 function AclList(): ReactNode {
   const matches = useFilter()
+  const principal = useRoute().params.get('principal') ?? undefined
   return (
-    <Loaded query={useApi('GET /acls', {})}>
+    <Loaded query={useApi('GET /acls', { principal })}>
       {({ acls }) =>
-        acls.length === 0 ? (
+        acls.length === 0 && principal === undefined ? (
           <Empty icon={ShieldCheck} title="No ACLs yet">
             Super users do not need ACLs. A consumer needs READ on its topic and its group; a producer needs WRITE on its topic.
           </Empty>
@@ -92,7 +94,11 @@ function AclList(): ReactNode {
           <>
             <div className="toolbar">
               <Filter label="Filter ACLs" />
-              <span className="muted end">{plural(acls.length, 'ACL')}</span>
+              <span className="muted end">
+                {plural(acls.length, 'ACL')}
+                {principal && ` of ${principal}. Those of User:* apply too.`}
+              </span>
+              {principal && <a href="#/acls">Show all</a>}
             </div>
             <DataTable
               label="ACLs"
@@ -137,7 +143,7 @@ function CreateAcls(): ReactNode {
           label="Principal"
           name="principal"
           placeholder="User:alice"
-          pattern=".+:.+"
+          pattern="\s*[^\s:]+:\S.*"
           title="For example, User:alice or User:*"
           required
         />

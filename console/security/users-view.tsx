@@ -3,13 +3,15 @@ import type { ReactNode } from 'react'
 import type { Output } from '../../src/http/api/contract/routes.ts'
 import { api, useApi } from '../lib/api.ts'
 import { href } from '../lib/router.ts'
+import { useSession } from '../lib/session.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { DialogButton, FormDialog } from '../ui/dialogs.tsx'
 import { Filter, TextField, useFilter } from '../ui/fields.tsx'
 import type { Values } from '../ui/fields.tsx'
 import { Card, Page } from '../ui/layout.tsx'
-import { Empty, Loaded } from '../ui/states.tsx'
+import { Empty, Loaded, Notice } from '../ui/states.tsx'
+import type { Outcome } from '../ui/toasts.tsx'
 
 const columns: readonly Column<Output<'GET /users'>['users'][number]>[] = [
   { title: 'User', sortBy: ({ name }) => name, cell: ({ name }) => <strong className="name">{name}</strong> },
@@ -19,7 +21,7 @@ const columns: readonly Column<Output<'GET /users'>['users'][number]>[] = [
     kind: 'actions',
     cell: ({ name }) => (
       <>
-        <a className="quiet" href={href(['acls'], { q: `User:${name}` })} aria-label={`ACLs for ${name}`}>
+        <a className="quiet" href={href(['acls'], { principal: `User:${name}` })} aria-label={`ACLs for ${name}`}>
           ACLs
         </a>
         <DialogButton label={`Change the password for ${name}`} icon={KeyRound} kind="icon">
@@ -78,7 +80,7 @@ function SetUser({ name }: { name?: string }): ReactNode {
     if (name === undefined && (await api.call('GET /users', {})).users.some(other => other.name === user)) {
       throw new Error('This user already exists. You can change the password from the user list.')
     }
-    await api.call('PUT /users/:user', { user, password: values.text('password') })
+    await api.call('PUT /users/:user', { user, password: values.exact('password') })
     return name === undefined ? `Created ${user}` : `Changed the password for ${user}`
   }
   return (
@@ -90,10 +92,28 @@ function SetUser({ name }: { name?: string }): ReactNode {
 }
 
 function DeleteUser({ name }: { name: string }): ReactNode {
-  const remove = async (): Promise<string> => {
-    const { warnings } = await api.call('DELETE /users/:user', { user: name })
-    return [`Deleted ${name}`, ...warnings].join('. ')
-  }
-  const description = `${name} will no longer be able to sign in. The user’s ACLs and quotas are not deleted.`
-  return <FormDialog title="Delete user" description={description} action="Delete user" isDestructive onSubmit={remove} />
+  const { principal, authentication, hasAuthorizer } = useSession()
+  const users = useApi('GET /users', {})
+  const isOwn = authentication === 'basic' && principal === `User:${name}`
+  const isLast = (isOwn || hasAuthorizer) && users.data?.lastAdministrator === name
+  const remove = async (): Promise<Outcome> => ({ title: `Deleted ${name}`, ...(await api.call('DELETE /users/:user', { user: name })) })
+  return (
+    <FormDialog
+      title="Delete user"
+      description={`${name} will no longer be able to sign in. The user’s ACLs and quotas are not deleted.`}
+      action="Delete user"
+      confirmation={isOwn || isLast ? name : undefined}
+      isDestructive
+      isBlocked={users.isFetching}
+      onSubmit={remove}
+    >
+      {isOwn && <Notice tone="warning" title="This is your own account. You will be signed out, and cannot sign in again." />}
+      {isLast && (
+        <Notice tone="warning" title={`${name} is the last administrator with a password.`}>
+          No other such user may manage users and ACLs. To get one again, list it in the settings <code>sasl.users</code> and{' '}
+          <code>super.users</code>, and restart the brokers.
+        </Notice>
+      )}
+    </FormDialog>
+  )
 }

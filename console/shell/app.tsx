@@ -1,6 +1,6 @@
 /** The frame around all views, and which view a route has. */
 import { Compass } from 'lucide-react'
-import { Component, useEffect, useRef } from 'react'
+import { Component, useEffect, useEffectEvent, useRef } from 'react'
 import type { ReactNode } from 'react'
 import { BrokersView } from '../cluster/brokers-view.tsx'
 import { GroupView } from '../groups/group-view.tsx'
@@ -9,7 +9,7 @@ import { LinkView } from '../links/link-view.tsx'
 import { LinksView } from '../links/links-view.tsx'
 import { hasStatus, useApi } from '../lib/api.ts'
 import { useRoute } from '../lib/router.ts'
-import { SessionContext } from '../lib/session.ts'
+import { SessionContext, useSession } from '../lib/session.ts'
 import { OverviewView } from '../overview/overview-view.tsx'
 import { SchemaView } from '../schemas/schema-view.tsx'
 import { SubjectView } from '../schemas/subject-view.tsx'
@@ -47,6 +47,10 @@ export function App(): ReactNode {
 
 function Frame(): ReactNode {
   const { path, params } = useRoute()
+  const { clusterOperations } = useSession()
+  // The overview would only show a refusal.
+  const land = useEffectEvent(() => path[0] === '' && !clusterOperations.includes('DESCRIBE') && location.replace('#/topics'))
+  useEffect(() => void land(), [])
   const main = useRef<HTMLElement>(null)
   const place = JSON.stringify(path.slice(0, 2))
   const shownPlace = useRef(place)

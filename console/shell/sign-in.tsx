@@ -48,8 +48,9 @@ function SingleSignOn({ provider }: { provider: string }): ReactNode {
 function Form({ isAlone = false }: { isAlone?: boolean }): ReactNode {
   const isToken = wantsToken()
   const headerOf = (values: Values): string =>
-    isToken ? `Bearer ${values.text('token').trim()}` : `Basic ${base64Of(bytesOf(`${values.text('user')}:${values.text('password')}`))}`
+    isToken ? `Bearer ${values.text('token')}` : `Basic ${base64Of(bytesOf(`${values.exact('user')}:${values.exact('password')}`))}`
   const { mutate, error, isPending } = useMutation({ mutationFn: (values: Values) => signIn(headerOf(values)) })
+  const trouble = isAlone && error === null && signOnTrouble()
   const refusal = isToken ? 'Invalid token.' : 'Invalid user name or password.'
   return (
     <form
@@ -59,6 +60,7 @@ function Form({ isAlone = false }: { isAlone?: boolean }): ReactNode {
         mutate(valuesOf(event.currentTarget))
       }}
     >
+      {trouble && <Failure error={trouble} />}
       {isToken ? (
         <TextField
           label="Token"

@@ -9,21 +9,30 @@ export type Scale = 'time' | 'number' | 'category'
 export interface Axes {
   readonly x: number
   readonly y: number
-  /** Each of its values has a line; -1 for one line. */
+  /** Each of its values has a line, or a bar of its own; -1 for none. */
   readonly split: number
 }
+
+const splitsTriedMax = 8
 
 export function scaleOf(type: string): Scale {
   return isNumberType(type) ? 'number' : /^(DATE|TIMESTAMP[\w ]*)$/.test(type) ? 'time' : 'category'
 }
 
 /** Returns null if no column has numbers. */
-export function firstAxes(columns: SqlResult['columns']): Axes | null {
+export function firstAxes({ columns, rows }: SqlResult): Axes | null {
   const scales = columns.map(({ type }) => scaleOf(type))
   const y = scales.lastIndexOf('number')
   if (y === -1) return null
-  const [time, category] = [scales.indexOf('time'), scales.indexOf('category')]
-  return { x: time === -1 ? Math.max(0, category) : time, y, split: time !== -1 && columns.length === 3 ? category : -1 }
+  const x = scales.includes('time') ? scales.indexOf('time') : Math.max(0, scales.indexOf('category'))
+  const splits = [-1, ...scales.flatMap((scale, at) => (at !== x && scale === 'category' ? [at] : [])).slice(0, splitsTriedMax)]
+  return { x, y, split: splits.find(split => !hasRepeats(rows, { x, y, split })) ?? -1 }
+}
+
+/** Whether several rows have the same place in the chart. */
+export function hasRepeats(rows: SqlResult['rows'], { x, split }: Axes): boolean {
+  const places = new Set<string>()
+  return rows.some(row => places.size === places.add(JSON.stringify([row[x], row[split]])).size)
 }
 
 export function labelOf(value: unknown): string {

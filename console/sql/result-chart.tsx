@@ -8,8 +8,8 @@ import { compact, count } from '../lib/format.ts'
 import { Legend, colors, usePlot } from '../ui/chart.tsx'
 import type { PlotStyle } from '../ui/chart.tsx'
 import { SelectField } from '../ui/fields.tsx'
-import { Empty } from '../ui/states.tsx'
-import { firstAxes, labelOf, linesOf, numberOf, scaleOf } from './chart-data.ts'
+import { Empty, Notice } from '../ui/states.tsx'
+import { firstAxes, hasRepeats, labelOf, linesOf, numberOf, scaleOf } from './chart-data.ts'
 import type { Axes } from './chart-data.ts'
 
 const barsMax = 50
@@ -18,7 +18,8 @@ const figure = (value: number | null): string => (value === null ? '–' : digit
 
 export function ResultChart({ result }: { result: SqlResult }): ReactNode {
   const { columns } = result
-  const [axes, setAxes] = useState(firstAxes(columns))
+  const [axes, setAxes] = useState(() => firstAxes(result))
+  const isAmbiguous = useMemo(() => axes !== null && hasRepeats(result.rows, axes), [result, axes])
   if (axes === null) {
     return (
       <Empty icon={ChartLine} title="A chart requires a numeric column">
@@ -42,8 +43,16 @@ export function ResultChart({ result }: { result: SqlResult }): ReactNode {
       <div className="toolbar">
         {choice('Show', 'y', numeric)}
         {choice('By', 'x', all)}
-        {!hasBars && choice('Split by', 'split', [['-1', '–'], ...all])}
+        {choice('Split by', 'split', [['-1', '–'], ...all])}
       </div>
+      {isAmbiguous && (
+        <Notice
+          tone="warning"
+          title={`Several rows have the same ${columns[axes.x]!.name}. The chart shows each of them, and not their sum.`}
+        >
+          Choose a column under “Split by”, or aggregate the rows with <code>GROUP BY</code>.
+        </Notice>
+      )}
       {hasBars ? <Bars result={result} axes={axes} /> : <Lines result={result} axes={axes} />}
     </div>
   )
@@ -59,7 +68,7 @@ function Bars({ result: { rows }, axes }: { result: SqlResult; axes: Axes }): Re
       <ul className="bars" aria-label="Bars">
         {values.map((value, at) => (
           <li key={at}>
-            <bdi>{labelOf(rows[at]![axes.x])}</bdi>
+            <bdi>{(axes.split === -1 ? [axes.x] : [axes.x, axes.split]).map(column => labelOf(rows[at]![column])).join(', ')}</bdi>
             <span>
               {value !== null && <span style={{ marginLeft: share(Math.min(0, value) - least), width: share(Math.abs(value)) }} />}
             </span>

@@ -4,7 +4,7 @@ import { Layers, Play, Save, Square, SquareTerminal } from 'lucide-react'
 import { useEffect, useMemo, useRef, useState } from 'react'
 import type { ReactNode } from 'react'
 import type { ApiError } from '../../src/http/api/contract/api-error.ts'
-import { api, hasCode, hasStatus, queries, useApi } from '../lib/api.ts'
+import { api, hasCode, queries, useApi } from '../lib/api.ts'
 import { sentence } from '../lib/format.ts'
 import { setParams, useRoute } from '../lib/router.ts'
 import { useSession } from '../lib/session.ts'
@@ -66,7 +66,7 @@ function Opening({ topics }: { topics: readonly string[] }): ReactNode {
 
 function Workbench({ topics, first }: { topics: readonly string[]; first: string }): ReactNode {
   const { params } = useRoute()
-  const [since, , ageMs] = ages.find(([value]) => value === params.get('since')) ?? ages[0]
+  const [since, range, ageMs] = ages.find(([value]) => value === params.get('since')) ?? ages[0]
   const [limit, , rows] = limits.find(([value]) => value === params.get('limit')) ?? limits[0]
   const area = useRef<HTMLTextAreaElement>(null)
   const running = useRef<AbortController>(null)
@@ -84,9 +84,6 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
     },
     // The query has flushed its topics, which may have added columns.
     onSuccess: () => void queries.invalidateQueries({ queryKey: ['SQL fields'] }),
-    onError(error) {
-      if (hasStatus(error, 401)) void queries.invalidateQueries({ queryKey: ['GET /session'] })
-    },
   })
   useEffect(() => () => running.current?.abort(), [])
 
@@ -123,7 +120,7 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
               onChange={({ target }) => setParams({ limit: target.value })}
             />
             <DialogButton label="Save as topic" icon={Save}>
-              <SaveAsTopic statement={sql} />
+              <SaveAsTopic statement={sql} range={ageMs === 0 ? null : range} />
             </DialogButton>
             {query.isPending && (
               <button type="button" className="button" onClick={() => (cancel(), area.current?.focus())}>

@@ -5,16 +5,17 @@ import { TopicNameField } from '../topics/create-topic.tsx'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { SelectField, TextField } from '../ui/fields.tsx'
 import type { Options, Values } from '../ui/fields.tsx'
+import type { Outcome } from '../ui/toasts.tsx'
 
 const starts: Options = [
   ['earliest', 'All rows'],
   ['latest', 'Only new rows'],
 ]
 
-async function attach(values: Values): Promise<string> {
+async function attach(values: Values): Promise<Outcome> {
   const valueColumn = values.optional('value')
-  const { name } = await api.call('POST /attachments', {
-    table: values.text('table').trim(),
+  const { name, warnings } = await api.call('POST /attachments', {
+    table: values.text('table'),
     name: values.optional('name'),
     partitions: values.number('partitions'),
     key: values.optional('key'),
@@ -23,7 +24,7 @@ async function attach(values: Values): Promise<string> {
     from: values.text('from'),
   })
   navigate(['topics', name])
-  return `Attached as ${name}`
+  return { title: `Attached as ${name}`, warnings }
 }
 
 export function AttachTable(): ReactNode {

@@ -28,7 +28,7 @@ export function FormatAdvice({ topic, hasRecords }: { topic: string; hasRecords:
     </>
   )
   const action = mayChange && (
-    <button type="button" className="button primary" disabled={change.isPending} onClick={() => change.mutate(configs)}>
+    <button type="button" className="button primary" disabled={change.isPending} onClick={() => change.start(configs)}>
       <Sparkles /> Use these columns
     </button>
   )

@@ -72,7 +72,7 @@ function inUnits({ name, value }: ConfigEntry): string | null {
 function ChangeConfig({ topic, config, restores }: { topic: string; config: ConfigEntry; restores: boolean }): ReactNode {
   const mayDelete = /retention\.|cleanup\.policy|compaction\.lag/.test(config.name)
   const save = async (values: Values): Promise<string> => {
-    await api.call('PATCH /topics/:topic/configs', { topic, configs: { [config.name]: restores ? null : values.text('value').trim() } })
+    await api.call('PATCH /topics/:topic/configs', { topic, configs: { [config.name]: restores ? null : values.text('value') } })
     return `Changed ${config.name}`
   }
   return (

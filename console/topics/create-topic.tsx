@@ -4,6 +4,7 @@ import { navigate } from '../lib/router.ts'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { SelectField, TextArea, TextField } from '../ui/fields.tsx'
 import type { Options, Values } from '../ui/fields.tsx'
+import type { Outcome } from '../ui/toasts.tsx'
 
 const day = 86_400_000
 const retentions: Options = [
@@ -28,12 +29,12 @@ export function TopicNameField(props: ComponentProps<typeof TextField>): ReactNo
   return <TextField name="name" required maxLength={249} pattern="[\w.\-]+" title='Letters, digits, ".", "_" and "-"' {...props} />
 }
 
-async function create(values: Values): Promise<string> {
+async function create(values: Values): Promise<Outcome> {
   const chosen = ['retention.ms', 'cleanup.policy', 'bayou.value.format'].map(name => [name, values.text(name)] as const)
   const configs = Object.fromEntries([...chosen.filter(([, value]) => value !== ''), ...configsOf(values.text('configs'))])
-  const { name } = await api.call('POST /topics', { name: values.text('name'), partitions: values.number('partitions'), configs })
+  const { name, warnings } = await api.call('POST /topics', { name: values.text('name'), partitions: values.number('partitions'), configs })
   navigate(['topics', name])
-  return `Created ${name}`
+  return { title: `Created ${name}`, warnings }
 }
 
 function configsOf(text: string): (readonly [string, string])[] {

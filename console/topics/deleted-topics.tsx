@@ -10,6 +10,7 @@ import { DialogButton, FormDialog } from '../ui/dialogs.tsx'
 import { TextField } from '../ui/fields.tsx'
 import type { Values } from '../ui/fields.tsx'
 import { Card } from '../ui/layout.tsx'
+import type { Outcome } from '../ui/toasts.tsx'
 
 const columns: Column<DeletedTopic>[] = [
   { title: 'Name', cell: ({ name }) => name },
@@ -44,9 +45,9 @@ export function DeletedTopics(): ReactNode {
 }
 
 function Undelete({ topic: { name, id } }: { topic: DeletedTopic }): ReactNode {
-  const undelete = async (values: Values): Promise<string> => {
-    const back = await api.call('POST /deleted-topics/:topic/undelete', { topic: name, id, as: values.text('name').trim() })
-    return [`Undeleted ${back.name}`, ...back.warnings].join('. ')
+  const undelete = async (values: Values): Promise<Outcome> => {
+    const back = await api.call('POST /deleted-topics/:topic/undelete', { topic: name, id, as: values.text('name') })
+    return { title: `Undeleted ${back.name}`, warnings: back.warnings }
   }
   const description = 'Restores the topic with its records, table, configs and group offsets.'
   return (
@@ -57,9 +58,9 @@ function Undelete({ topic: { name, id } }: { topic: DeletedTopic }): ReactNode {
 }
 
 function Purge({ topic: { name, id } }: { topic: DeletedTopic }): ReactNode {
-  const purge = async (): Promise<string> => {
-    await api.call('DELETE /deleted-topics/:topic', { topic: name, id })
-    return `Purged ${name}`
+  const purge = async (): Promise<Outcome> => {
+    const { warnings } = await api.call('DELETE /deleted-topics/:topic', { topic: name, id })
+    return { title: `Purged ${name}`, warnings }
   }
   const description = 'Permanently removes the deleted topic from the object store now. This cannot be undone.'
   return <FormDialog title="Purge topic" description={description} action="Purge" confirmation={name} isDestructive onSubmit={purge} />

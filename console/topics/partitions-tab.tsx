@@ -8,11 +8,11 @@ import { Badge, Bar, Card } from '../ui/layout.tsx'
 
 type Partition = TopicDetail['partitions'][number]
 
-const recordsOf = ({ startOffset, endOffset }: Partition): number | null =>
+const offsetsOf = ({ startOffset, endOffset }: Partition): number | null =>
   startOffset === null || endOffset === null ? null : endOffset - startOffset
 
 export function PartitionsTab({ topic }: { topic: TopicDetail }): ReactNode {
-  const max = topic.partitions.reduce((most, row) => Math.max(most, recordsOf(row) ?? 0), 0)
+  const max = topic.partitions.reduce((most, row) => Math.max(most, offsetsOf(row) ?? 0), 0)
   const columns: Column<Partition>[] = [
     {
       title: 'Partition',
@@ -23,12 +23,12 @@ export function PartitionsTab({ topic }: { topic: TopicDetail }): ReactNode {
     { title: 'Start offset', kind: 'number', cell: ({ startOffset }) => count(startOffset) },
     { title: 'End offset', kind: 'number', cell: ({ endOffset }) => count(endOffset) },
     {
-      title: 'Records',
+      title: 'Offsets',
       kind: 'number',
-      sortBy: recordsOf,
+      sortBy: offsetsOf,
       cell: row => (
-        <Bar value={recordsOf(row) ?? 0} max={max}>
-          {count(recordsOf(row))}
+        <Bar value={offsetsOf(row) ?? 0} max={max}>
+          {count(offsetsOf(row))}
         </Bar>
       ),
     },

@@ -7,6 +7,7 @@ import { navigate } from '../lib/router.ts'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { SelectField, TextField, partitionOptions } from '../ui/fields.tsx'
 import type { Values } from '../ui/fields.tsx'
+import { Notice } from '../ui/states.tsx'
 
 export function AddPartitions({ topic }: { topic: TopicDetail }): ReactNode {
   const least = topic.partitions.length + 1
@@ -49,6 +50,8 @@ export function DeleteRecords({ topic }: { topic: TopicDetail }): ReactNode {
 
 export function DeleteTopic({ topic }: { topic: TopicDetail }): ReactNode {
   const isAttached = useApi('GET /topics/:topic/table', { topic: topic.name }).data?.isAttached
+  const derived = useApi('GET /derived-topics', {})
+  const readers = derived.data?.topics.filter(({ sources }) => sources.some(({ name }) => name === topic.name)) ?? []
   const remove = async (): Promise<string> => {
     await api.call('DELETE /topics/:topic', { topic: topic.name })
     navigate(['topics'])
@@ -56,7 +59,7 @@ export function DeleteTopic({ topic }: { topic: TopicDetail }): ReactNode {
   }
   const description = isAttached
     ? 'Deletes the topic. The attached table is not changed.'
-    : `Deletes the topic, its ${plural(topic.records, 'record')} and its table. You can undelete it from the topic list until topic.delete.delay.ms has passed (default: 24 hours, or no undelete with an in-memory store).`
+    : `Deletes the topic, all its records and its table. You can undelete it from the topic list until topic.delete.delay.ms has passed (default: 24 hours, or no undelete with an in-memory store).`
   return (
     <FormDialog
       title="Delete topic"
@@ -64,7 +67,14 @@ export function DeleteTopic({ topic }: { topic: TopicDetail }): ReactNode {
       action="Delete topic"
       confirmation={topic.name}
       isDestructive
+      isBlocked={derived.isPending}
       onSubmit={remove}
-    />
+    >
+      {readers.length > 0 && (
+        <Notice tone="warning" title={`These derived topics read it, and will stop: ${readers.map(({ name }) => name).join(', ')}.`}>
+          They keep their records. To run them again, undelete this topic or edit their queries.
+        </Notice>
+      )}
+    </FormDialog>
   )
 }

@@ -37,16 +37,15 @@ export function TopicView({ name, tab }: { name: string; tab: string }): ReactNo
   const query = useApi('GET /topics/:topic', { topic: name }, { everyMs: 3000 })
   const data = hasStatus(query.error, 404) ? undefined : query.data
   const derived = useApi('GET /derived-topics', { topic: name }, { everyMs: 3000, enabled: data !== undefined }).data?.topics[0]
-  // The offsets of a derived topic also count the markers of its transactions.
-  const figures = useFigures(derived === undefined ? [] : [name])
-  const records = figures.data?.get(name)?.records ?? data?.records ?? 0
+  // The offsets of a topic also count the markers of transactions, and the records that compaction has removed.
+  const records = useFigures([name]).data?.get(name)?.records
   const links = tabs.map(({ path, label }) => ({ label, href: href(['topics', name, path]), isCurrent: path === tab }))
   return (
     <Page
       title={name}
       parent={['Topics', '#/topics']}
       badges={data?.isInternal && <Badge>Internal</Badge>}
-      lead={data && `${plural(records, 'record')} in ${plural(data.partitions.length, 'partition')}`}
+      lead={data && `${records === undefined ? '' : `${plural(records, 'record')} in `}${plural(data.partitions.length, 'partition')}`}
       actions={data && !data.isInternal && <Actions topic={data} isDerived={derived !== undefined} />}
     >
       <Loaded query={query} missing={missing}>

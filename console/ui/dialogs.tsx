@@ -11,6 +11,7 @@ import { TextField, valuesOf } from './fields.tsx'
 import type { Values } from './fields.tsx'
 import { Failure, Notice } from './states.tsx'
 import { toast } from './toasts.tsx'
+import type { Outcome } from './toasts.tsx'
 
 const CloseContext = createContext(() => {})
 
@@ -26,7 +27,7 @@ interface FormDialogProps {
   /** The label of the button. */
   readonly action: string
   /** Returns the confirmation to show. */
-  readonly onSubmit: (values: Values) => Promise<string>
+  readonly onSubmit: (values: Values) => Promise<Outcome>
   readonly isDestructive?: boolean
   /** Must be typed before the button works. */
   readonly confirmation?: string | undefined
@@ -49,15 +50,17 @@ export function FormDialog(props: FormDialogProps): ReactNode {
   const change = useChange(submit, onlyReads)
   const isRefused = !mayChange && !onlyReads
   const isReady = !isRefused && !isBlocked && (confirmation === undefined || typed === confirmation)
+  // A request that has been sent cannot be taken back.
+  const isCommitted = change.isPending && !onlyReads
   return (
-    <Dialog.Root open onOpenChange={close} disablePointerDismissal>
+    <Dialog.Root open onOpenChange={() => isCommitted || close()} disablePointerDismissal>
       <Dialog.Portal>
         <Dialog.Backdrop className="backdrop" />
         <Dialog.Popup className={isWide ? 'dialog wide' : 'dialog'} role={isDestructive ? 'alertdialog' : 'dialog'}>
           <form
             onSubmit={event => {
               event.preventDefault()
-              if (isReady && !change.isPending) change.mutate(valuesOf(event.currentTarget))
+              if (isReady) change.start(valuesOf(event.currentTarget))
             }}
           >
             <div className="dialog-body">
@@ -81,10 +84,12 @@ export function FormDialog(props: FormDialogProps): ReactNode {
                   onChange={event => setTyped(event.target.value)}
                 />
               )}
-              {change.error && <Failure error={change.error} />}
             </div>
             <div className="dialog-foot">
-              <Dialog.Close className="button">Cancel</Dialog.Close>
+              {change.error && <Failure error={change.error} />}
+              <Dialog.Close className="button" disabled={isCommitted}>
+                Cancel
+              </Dialog.Close>
               <button className={isDestructive ? 'button danger' : 'button primary'} disabled={!isReady} aria-busy={change.isPending}>
                 {action}
               </button>

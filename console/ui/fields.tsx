@@ -5,7 +5,10 @@ import type { ComponentProps, HTMLAttributes, ReactElement, ReactNode } from 're
 import { setParams, useRoute } from '../lib/router.ts'
 
 export interface Values {
+  /** Without spaces at its ends, which nobody would see in a name. */
   text(name: string): string
+  /** As it was typed. */
+  exact(name: string): string
   /** Undefined for an empty field. */
   optional(name: string): string | undefined
   number(name: string): number | undefined
@@ -15,8 +18,9 @@ export interface Values {
 export function valuesOf(form: HTMLFormElement): Values {
   const data = new FormData(form)
   const all = (name: string): string[] => data.getAll(name).filter(value => typeof value === 'string')
-  const optional = (name: string): string | undefined => all(name)[0] || undefined
-  return { all, optional, text: name => optional(name) ?? '', number: name => (optional(name) ? Number(optional(name)) : undefined) }
+  const exact = (name: string): string => all(name)[0] ?? ''
+  const text = (name: string): string => exact(name).trim()
+  return { all, exact, text, optional: name => text(name) || undefined, number: name => (text(name) ? Number(text(name)) : undefined) }
 }
 
 interface Labelled {

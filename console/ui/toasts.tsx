@@ -1,17 +1,22 @@
 import { Toast } from '@base-ui/react/toast'
-import { CircleCheck } from 'lucide-react'
+import { CircleCheck, TriangleAlert, X } from 'lucide-react'
 import type { ReactNode } from 'react'
+import { sentence } from '../lib/format.ts'
 
 const manager = Toast.createToastManager()
 
-/** Confirms a change. Errors stay where they happened. */
-export function toast(title: string): void {
-  manager.add({ title })
+/** What a change has done. */
+export type Outcome = string | { readonly title: string; readonly warnings?: readonly string[] | undefined }
+
+/** Confirms a change. With warnings, the confirmation stays until it is dismissed. Errors stay where they happened. */
+export function toast(outcome: Outcome): void {
+  const { title, warnings = [] } = typeof outcome === 'string' ? { title: outcome } : outcome
+  manager.add(warnings.length === 0 ? { title } : { title, description: warnings.map(sentence).join('\n'), type: 'warning', timeout: 0 })
 }
 
 export function Toasts(): ReactNode {
   return (
-    <Toast.Provider toastManager={manager} timeout={4000}>
+    <Toast.Provider toastManager={manager} timeout={4000} limit={20}>
       <Toast.Viewport className="toasts">
         <ToastList />
       </Toast.Viewport>
@@ -22,8 +27,16 @@ export function Toasts(): ReactNode {
 function ToastList(): ReactNode {
   return Toast.useToastManager().toasts.map(item => (
     <Toast.Root key={item.id} toast={item} className="toast">
-      <CircleCheck />
-      <Toast.Title render={<p />} />
+      {item.type === 'warning' ? <TriangleAlert /> : <CircleCheck />}
+      <div>
+        <Toast.Title render={<p />} />
+        <Toast.Description />
+      </div>
+      {item.type === 'warning' && (
+        <Toast.Close className="button icon" aria-label="Dismiss" aria-hidden={false}>
+          <X />
+        </Toast.Close>
+      )}
     </Toast.Root>
   ))
 }

@@ -62,7 +62,10 @@ test('hits come once and in the order of time, whatever their sizes and wherever
   const holds = fc.property(fc.array(steps, { minLength: 1, maxLength: 5 }), fc.integer({ min: 1, max: 40 }), (partitions, limit) => {
     const logs = partitions.map((log, partition) => {
       let [offset, timestamp] = [-1, 0]
-      return log.map(([offsets, ms, bytes]) => ({ record: { partition, offset: (offset += offsets), timestamp: (timestamp += ms) }, bytes }))
+      return log.map(([offsets, ms, bytes]) => ({
+        record: { partition, offset: (offset += offsets), timestamp: (timestamp += ms) },
+        bytes,
+      }))
     })
     const found = []
     let left = logs.map((log, partition) => ({ partition, from: 0, to: (log.at(-1)?.record.offset ?? 0) + 1 }))
@@ -79,9 +82,15 @@ test('hits come once and in the order of time, whatever their sizes and wherever
       left = order.left
     }
     const times = found.map(({ timestamp }) => timestamp)
-    assert.deepEqual(times, times.toSorted((a, b) => a - b))
+    assert.deepEqual(
+      times,
+      times.toSorted((a, b) => a - b),
+    )
     for (const [at, log] of logs.entries())
-      assert.deepEqual(found.filter(({ partition }) => partition === at), log.map(({ record }) => record))
+      assert.deepEqual(
+        found.filter(({ partition }) => partition === at),
+        log.map(({ record }) => record),
+      )
   })
   fc.assert(holds, { numRuns: 500 })
 })

@@ -99,3 +99,18 @@ export async function submit(page: Page, action: string): Promise<void> {
   await button(page.locator('.dialog'), action).click()
   await page.locator('.dialog').waitFor({ state: 'detached' })
 }
+
+/** Opens the dialog of an entry in the page's menu. */
+export async function choose(page: Page, entry: string): Promise<void> {
+  await button(page, 'More actions').click()
+  await page.getByRole('menuitem', { name: entry }).click()
+}
+
+/** Checks that the top and the bottom of the element can be seen without scrolling. */
+export async function assertInSight(element: Locator): Promise<void> {
+  const isInSight = await element.evaluate(shown => {
+    const { x, width, top, bottom } = shown.getBoundingClientRect()
+    return [top + 2, bottom - 2].every(y => shown.contains(shown.ownerDocument.elementFromPoint(x + width / 2, y)))
+  })
+  assert.ok(isInSight, await element.innerText())
+}

@@ -73,7 +73,7 @@ describe('schemas in the console', needsBrowser, () => {
     const page = await open(t, `${broker.http}/#/topics/orders/schemas`)
     await sees(rowsOf(page, 'Subjects'), 'orders-value')
     await page.goto(`${broker.http}/#/topics/orders/messages?q=775807`)
-    await sees(page, 'in all 2 records')
+    await sees(page, 'in all 2 offsets')
     await rowsOf(page, 'Messages').click()
     await sees(page.locator('.json-line'), String(big))
     await assertAccessible(page)

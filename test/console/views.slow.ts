@@ -19,7 +19,7 @@ import { eventually, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { root } from '../support/source-scan.ts'
-import { assertAccessible, button, field, link, needsBrowser, rowsOf, sees, submit, useBrowser } from './browser.ts'
+import { assertAccessible, button, choose, field, link, needsBrowser, rowsOf, sees, submit, useBrowser } from './browser.ts'
 
 const markup = '<img src=x onerror=alert(1)><script>alert(2)</script>'
 
@@ -78,7 +78,7 @@ describe('the console', needsBrowser, () => {
     for (const [severity, badge] of Object.entries({ warning: 'Needs attention', info: 'Healthy' })) {
       const findings = [{ id: 'a.check', severity, subject: 'topic a', message: `One ${severity}.`, advice: null }]
       await page.route(/\/v1\/doctor/, route => route.fulfill({ json: { findings } }))
-      await button(page, 'Check again').click()
+      await button(page, 'Check again').first().click()
       await sees(page, `One ${severity}.`)
       await sees(page, badge)
       assert.equal(await page.getByText('topic a: One').count(), severity === 'warning' ? 1 : 0)
@@ -219,8 +219,7 @@ describe('the console', needsBrowser, () => {
       ['Delete records', '0 records in 9 partitions'],
       ['Delete topic', /^1 topic$/],
     ] as const) {
-      await button(page, 'More actions').click()
-      await page.getByRole('menuitem', { name: action }).click()
+      await choose(page, action)
       await field(page, /to confirm/).fill('wid')
       await page.keyboard.press('Enter')
       assert.ok(await button(page, action).isDisabled())
@@ -267,7 +266,7 @@ describe('the console', needsBrowser, () => {
     await page.keyboard.press('Enter')
     await sees(page, '100 results')
     await button(page, 'Continue').click()
-    await sees(page, '150 results in all 300 records')
+    await sees(page, '150 results in all 300 offsets')
     assert.equal((await exported(page, 'all', 'jsonl')).trim().split('\n').length, 150)
     await field(page, 'Search in').selectOption('key')
     await sees(page, 'No matching messages')
@@ -296,7 +295,14 @@ describe('the console', needsBrowser, () => {
     const page = await open(t, at('topics/held'))
     await sees(rowsOf(page, 'Messages'), 'before')
     assert.equal((await exported(page, 'all', 'jsonl')).trim().split('\n').length, 1)
-    await sees(page, 'Exported 1 message. An open transaction is blocking')
+    const warning = page.locator('.toast', { hasText: /Exported 1 message.*An open transaction is blocking/ })
+    await warning.waitFor()
+    await assertAccessible(page)
+    // A confirmation without a warning goes by itself.
+    await exported(page, 'shown', 'jsonl')
+    await page.locator('.toast').nth(1).waitFor({ state: 'detached' })
+    await button(warning, 'Dismiss').click()
+    await warning.waitFor({ state: 'detached' })
     await transaction.abort()
   })
 
@@ -435,8 +441,7 @@ describe('the console', needsBrowser, () => {
     await submit(page, 'Reset offsets')
     assert.equal(await lag(), 2)
 
-    await button(page, 'More actions').click()
-    await page.getByRole('menuitem', { name: 'Delete group' }).click()
+    await choose(page, 'Delete group')
     await page.getByRole('alertdialog').waitFor()
     assert.equal(await lag(), 2)
     await submit(page, 'Delete group')

@@ -145,7 +145,8 @@ export class Copier implements FetcherOwner {
     if (below <= log.logStartOffset || partition.isMovingStart) return
     partition.isMovingStart = true
     const move = async (): Promise<void> => {
-      const isMoved = (await durable(log, below)) && (await engine.deleteRecords(shard.topicId, log.partition, below, true)).kind === 'deleted'
+      const isMoved =
+        (await durable(log, below)) && (await engine.deleteRecords(shard.topicId, log.partition, below, true)).kind === 'deleted'
       partition.isMovingStart = false
       if (isMoved) this.followStart(partition)
     }
