@@ -238,7 +238,7 @@ test('documents of messages with a schema', async t => {
       ['concat(child.hex(), (child IS NULL)::VARCHAR) AS value', '0802false'],
       ["hex(child) AS bytes, value::VARCHAR = '' AS empty", '{"bytes":"0802","empty":false}'],
       ["to_base64(child) AS bytes, key ->> 'id' AS id", '{"bytes":"CAI=","id":null}'],
-      ["hex(child) AS bytes, {'n': id, 'c': child}::STRUCT(n BIGINT) AS x", '{"bytes":"0802","x":{"n":1}}'],
+      ["hex(child) AS bytes, {'n': id, 'c': ping}::STRUCT(n BIGINT) AS x", '{"bytes":"0802","x":{"n":1}}'],
       [
         "base64(child) AS bytes, id::JSON AS doc, doc ->> '$' AS id, concat(key, id) AS name",
         '{"bytes":"CAI=","doc":1,"id":"1","name":"1"}',

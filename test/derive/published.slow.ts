@@ -84,6 +84,7 @@ test('recursive parts in a broker', async t => {
       ['kids AS x', "x[1].one ->> '$.op'"],
       ['[kids[1:2]] AS x', "x[1][1].one ->> '$.op'"],
       ["{'n': id, 'tree': one.l} AS x", "CASE WHEN typeof(x) LIKE 'STRUCT(n BIGINT%' THEN x.tree ->> '$.l.op' END"],
+      ['to_json(one.l) AS x', "x ->> '$.l.op'"],
       ['one.l AS x, one.l.op AS op', "x ->> '$.l.op'"],
     ].entries()) {
       await derived(`forest_${at}`, `SELECT id, ${item}, note FROM forests`)
@@ -92,27 +93,10 @@ test('recursive parts in a broker', async t => {
     }
   })
 
-  await t.test('a query that takes the bytes of a part can also select and parse it', async () => {
-    const [row] = await derived('both_forms', "SELECT to_base64(expr.l) AS raw, expr.l ->> 'op' AS op, expr.l FROM trees")
+  await t.test('a query that takes the bytes of a part can also select it, and parse another', async () => {
+    const [row] = await derived('both_forms', "SELECT to_base64(expr.l) AS raw, expr.r ->> 'op' AS op, expr.l FROM trees")
     const { rows } = await api.call('POST /sql', { sql: "SELECT l ->> '$.r.op' FROM both_forms WHERE raw IS NOT NULL" })
     assert.deepEqual([row.raw.slice(0, 4), row.op, rows], ['CgEr', '+', [['+']]])
-  })
-
-  await t.test('a query is warned only if one name needs both the bytes and the JSON of a part', async () => {
-    const warns = async (item: string) => {
-      const { warnings } = await api.call('POST /derived-topic-trials', { sql: `SELECT to_base64(expr.l) AS l, ${item} AS x FROM trees` })
-      return /uses a recursive part as both bytes and JSON/.test(warnings.join())
-    }
-    assert.equal(await warns('list_transform([expr.r], lambda r: hex(r) || r::VARCHAR)'), true)
-    for (const item of ["expr.r ->> 'op'", 'to_json(expr.l)', 'md5(expr.r)']) assert.equal(await warns(item), false, item)
-  })
-
-  await t.test('a query is warned if it compares the bytes of a part with a text field', async () => {
-    const warns = async (left: string) => {
-      const { warnings } = await api.call('POST /derived-topic-trials', { sql: `SELECT expr.r FROM trees WHERE ${left} = expr.op` })
-      return /compares the bytes of a recursive/.test(warnings.join())
-    }
-    assert.deepEqual([await warns('expr.l'), await warns('expr.l::VARCHAR')], [true, false])
   })
 
   await t.test('a star keeps a part whose schema only older records have', async () => {

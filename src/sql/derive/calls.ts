@@ -143,10 +143,8 @@ export interface Findings {
   /** The fields that have had no value, and that expressions read as text. */
   readonly declared: readonly string[]
   readonly leaves: readonly Leaf[]
-  /** Set if all expressions get recursive parts in this form, because the uses cannot each get their own. */
-  readonly partsAs?: 'bytes' | 'json'
-  /** Whether the bytes of a recursive part are compared with a text that is not known to be JSON. */
-  readonly comparesPartWithText: boolean
+  /** Whether the result has the bytes of a recursive part where it should have JSON. */
+  readonly exposesBytes: boolean
   /** For each source, the outline of its rows; null if it is not known. */
   readonly outlines: readonly (Outline | null)[]
   /** Whether a record can yield no row. */

@@ -128,14 +128,6 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
       `A nested field named ${part} sets the ${part} of the record, and is no field of the rows. To keep it as a field, select it AS value_${part}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${part}".`,
     )
   if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. Expressions get the text of such a field.`)
-  if (findings.partsAs !== undefined)
-    warnings.push(
-      `The query uses a recursive part as both bytes and JSON, for example in one lambda, so all expressions get recursive parts as ${findings.partsAs === 'json' ? 'JSON' : 'bytes'}. To get both forms, name the field in each expression, and unnest lists.`,
-    )
-  if (findings.comparesPartWithText)
-    warnings.push(
-      'The query compares the bytes of a recursive or empty part with a text, so the JSON of that part does not match. To compare its JSON, cast the part, as in child::VARCHAR = doc. To compare its bytes, write child = encode(doc).',
-    )
   warnings.push(...unions.warnings, ...formWarnings(plan.unproved!, true))
   if (inMicroseconds.length > 0)
     warnings.push(

@@ -91,6 +91,11 @@ export function joinsIn({ left, right, ...join }: Node): Node[] {
   return join.type === 'JOIN' ? [join, ...joinsIn(left!), ...joinsIn(right!)] : []
 }
 
+/** Returns the outermost SELECTs: the query itself, or the parts of its unions. */
+export function selectsOf(query: Node): Node[] {
+  return query.type === 'SET_OPERATION_NODE' ? query.children!.flatMap(selectsOf) : [query]
+}
+
 /** Returns the items that name the columns of a query, up to its first star. */
 export function leadingItemsOf({ select_list: items, children = [] }: Node): Node[] {
   const star = items?.findIndex(item => item.class === 'STAR')

@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, QuerySource, Review } from '../../../derive/calls.ts'
-import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import { lostPartCure, unprovedOf } from '../../../derive/forms.ts'
 import { elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
@@ -17,22 +16,19 @@ import { functionsOf, readsTodaysOffset } from './functions.ts'
 import { leavesIn } from './leaves.ts'
 import { lostPartsIn } from './lost-parts.ts'
 import { outlineOf } from './outlines.ts'
-import { partsOf } from './outputs.ts'
+import { isPart, partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
-import { acceptingJson, exposesBytes, partsIn } from './part-bindings.ts'
-import type { Binding } from './part-bindings.ts'
-import { PartUses } from './part-uses.ts'
-import type { Form } from './part-uses.ts'
+import { needsBothForms } from './part-uses.ts'
 import type { Access } from './passed-fields.ts'
 import { faithfulPrintOf, printed } from '../print.ts'
 import { probeOf } from './probes.ts'
 import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
 import { columnsOf, over } from '../relations.ts'
-import { Rewriter, fillsAfter, selectsOf } from './rewrite.ts'
+import { Rewriter, fillsAfter } from './rewrite.ts'
 import { withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
-import { aliasOf, namesIn, nodesOf, parsed, refusal, selectOf } from '../tree.ts'
+import { aliasOf, namesIn, nodesOf, parsed, refusal, selectOf, selectsOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import { UsedMembers } from './used-members.ts'
 
@@ -41,20 +37,6 @@ type Result = ReturnType<DeriveCalls['compile']>
 type Bound = Awaited<ReturnType<typeof bind>>
 
 const DECLARED_MAX = 200
-
-/** If the uses of recursive parts cannot each get their form (`part-uses.ts`), all expressions get the same, and `create` warns. */
-export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
-  try {
-    return await compileOver(connection, sql, given)
-  } catch (error) {
-    if (!(error instanceof SqlError) || !given.some(({ fields }) => hasDecodedFields(fields))) throw error
-    for (const partsAs of ['json', 'bytes'] as const) {
-      const result = await compileOver(connection, sql, given, partsAs).catch(undefinedIfInvalid)
-      if (result !== undefined) return { ...result, findings: { ...result.findings, partsAs } }
-    }
-    throw error
-  }
-}
 
 export async function review(connection: DuckDBConnection, stored: Parameters<DeriveCalls['review']>[0]): Promise<Review> {
   const query = await parsed(connection, stored.sql)
@@ -65,30 +47,18 @@ function undefinedIfInvalid(error: unknown): undefined {
   if (!(error instanceof SqlError)) throw error
 }
 
-async function compileOver(connection: DuckDBConnection, sql: string, given: readonly QuerySource[], form?: Form): Promise<Result> {
+export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
   const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
   const declarations = new Declarations(query, given)
-  const bindingAs = async (only: Form, tree: Node): Promise<Binding | undefined> => {
-    if (!given.some(({ fields }) => hasDecodedFields(fields))) return undefined
-    const rewriter = new Rewriter(structuredClone(tree), declarations.sources, functions, 'types', only)
-    return await bind(connection, tree, rewriter, given).then(bound => bindingOf(connection, bound), undefinedIfInvalid)
-  }
-  const asJson = async (): Promise<Binding | undefined> =>
-    form === undefined ? ((await bindingAs('json', query)) ?? (await bindingAs('json', acceptingJson(query)))) : undefined
+  const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access)
+  const compileBy = async (rewriter: Rewriter): Promise<Result> =>
+    compileTree(connection, await bind(connection, query, rewriter, given), declarations)
   for (let mended = 0; ; mended++) {
-    const bytes = await bindingAs('bytes', query)
-    // Most rounds end at a name that does not bind, and need no binding with JSON.
-    let json = bytes && (await asJson())
-    const needsNoJson = bytes !== undefined && json !== undefined && !exposesBytes(bytes, { ...json, applications: [] })
-    const only = needsNoJson && !new PartUses(query, declarations.sources).asksForJson ? 'bytes' : form
-    const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access, only)
-    const compileBy = async (rewriter: Rewriter): Promise<Result> =>
-      compileTree(connection, await bind(connection, query, rewriter, given), declarations, { bytes, json: (json ??= await asJson()) })
     const rewriter = rewriterOf('types')
     try {
-      // Typed fields alone cannot provide a part in both forms.
-      if (rewriter.parts.needingText.size + rewriter.parts.needingCopy.length > 0) return await compileBy(rewriterOf('positions'))
-      return await withTexts(await compileBy(rewriter), rewriterOf, compileBy)
+      const result = await withTexts(await compileBy(rewriter), rewriterOf, compileBy)
+      if (result.findings.exposesBytes) throw needsBothForms()
+      return result
     } catch (error) {
       if (
         !(error instanceof SqlError) ||
@@ -118,18 +88,8 @@ async function withTexts(
   return newest ?? (withText.passed.hasTexts ? await alike(withText) : undefined) ?? typed
 }
 
-/** `bytes` and `json` are the query with all recursive parts in that form, if it binds so. */
-async function compileTree(
-  connection: DuckDBConnection,
-  bound: Bound,
-  { declared }: Declarations,
-  { bytes, json }: Record<Form, Binding | undefined>,
-): Promise<Result> {
+async function compileTree(connection: DuckDBConnection, bound: Bound, { declared }: Declarations): Promise<Result> {
   const { written, rewriter } = bound
-  const isCopied = (at: number): boolean => rewriter.passed.copies.flat().some(({ member }) => member === at)
-  const isExposed = json !== undefined && exposesBytes(await bindingOf(connection, bound), json, isCopied)
-  if (isExposed || !rewriter.parts.isServed(rewriter.passed.converted))
-    throw refusal('one use of a recursive part that needs both its bytes and its JSON', 'Name the part again in each expression.')
   const statement = await statementOf(connection, bound)
   const members = new UsedMembers(statement.applications)
   const sources = await shapesOf(bound, members)
@@ -140,7 +100,7 @@ async function compileTree(
       `a column ${part} that does not reach its result, because readers would get the ${part} of the source`,
       lostPartCure(part),
     )
-  const findings = { ...(await findingsOf(bound, sources, declared, bytes)), lostParts, comparesPartWithText: rewriter.parts.comparesText }
+  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts }
   const unproved = {
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
     ...(castsBytes(statement.applications) && { castsBytes: true as const }),
@@ -182,10 +142,6 @@ async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewri
   )
   const binds = (select: string): Promise<boolean> => connection.run(over(empty, select)).then(Boolean, () => false)
   return { written, rewriter, given, tree, rewritten, typed, empty, outputs, parts, copies, sqlOf, outputsWith, binds }
-}
-
-async function bindingOf(connection: DuckDBConnection, { outputs, empty, rewritten }: Bound): Promise<Binding> {
-  return { outputs, applications: await applicationsOf(connection, over(empty, `SELECT * FROM (${rewritten})`)) }
 }
 
 /** Returns what each step runs, and the applications in DuckDB's plan of it. */
@@ -253,7 +209,7 @@ async function shapesOf({ tree, typed, copies, sqlOf, binds }: Bound, members: U
   return shapes
 }
 
-async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared'], bytes: Binding | undefined) {
+async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared']) {
   const { written, given, outputs, parts, copies, outputsWith } = bound
   const { uses, passed, mayDrop, filters, readsChanges, choosesDeletes, passesTruncates } = bound.rewriter
   const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
@@ -265,8 +221,11 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
     ? (await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all)))).filter(isCut).filter(isComputed)
     : []
   const withFractions = shapes.map(shape => relationWith({ ...shape, fields: withDoubles(shape.fields) }, null))
+  const reaches = (name: string): boolean => bound.rewriter.parts.reaches(name)
+  const hasBytes = ({ name, type }: Output): boolean => (isPart(name) ? /.BLOB/ : /BLOB/).test(type.toString()) && reaches(name)
   const widened = await outputsWith(withFractions).catch(() => outputs)
   return {
+    exposesBytes: outputs.filter(isComputed).some(hasBytes),
     starred: uses.map(use => use.inStars),
     unlisted: uses.map(use => [...use.unlisted]),
     constructs: constructsIn(written),
@@ -276,7 +235,7 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
       outputs,
       widened,
       given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
-      new Set([...bound.rewriter.parts.selected, ...outputs.flatMap((output, at) => partsIn(output, bytes?.outputs[at]))]),
+      reaches,
     ),
     outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
     declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),

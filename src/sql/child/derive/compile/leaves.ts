@@ -2,21 +2,21 @@
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { Leaf } from '../../../derive/calls.ts'
-import type { SourceShape } from '../../../derive/plan.ts'
+import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
+import type { SourceShape, UsedField } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
 import { duckdb } from '../../duckdb.ts'
 import { leavesOf } from './outputs.ts'
 import type { Output, RecordParts } from './outputs.ts'
-import { keyOf } from './part-uses.ts'
 import { isFurther, itemOf, writtenName } from '../typed-fields.ts'
 
-/** `widened` is what the query returns if its integer fields have fractions. `parts` has the paths of recursive parts, by `keyOf`. */
+/** `widened` is what the query returns if its integer fields have fractions. `hasParts` tells the columns that may have recursive parts. */
 export function leavesIn(
   { members }: RecordParts,
   outputs: readonly Output[],
   widened: readonly Output[],
   sources: readonly Required<Pick<SourceShape, 'fields' | 'copies'>>[],
-  parts: ReadonlySet<string>,
+  hasParts: (column: string) => boolean,
 ): Leaf[] {
   const whole = outputs.find(({ name, type }) => folded(name) === 'value' && type.typeId === duckdb.DuckDBTypeId.STRUCT)
   const roots = whole === undefined ? members.map(one => ({ ...one, root: [one.field] })) : [{ ...whole, root: [] }]
@@ -26,13 +26,13 @@ export function leavesIn(
     return leavesOf(type, []).flatMap(({ path, hint, opaque }, at) => {
       const written = copies.map((copy, source) => copy && writtenBelow(sources[source]!.fields, copy.path, path))
       const leaf = {
-        path: [...root, ...(written.find(names => names !== undefined) ?? path)],
-        copied: copies.map((copy, source) => (copy === undefined ? null : [...copy.path, ...written[source]!])),
+        path: [...root, ...(written.find(one => one !== undefined)?.names ?? path)],
+        copied: copies.map((copy, source) => (copy === undefined ? null : [...copy.path, ...written[source]!.names])),
         hint,
         mayWiden: hint !== others[at]?.hint,
       }
-      const isPart = [name, ...(/\W/.test(name) ? [''] : [])].some(first => parts.has(keyOf([first, ...path])))
-      if (!isPart || opaque === undefined || (hint !== null && copies.every(copy => copy === undefined))) return leaf
+      const isPart = written.some(one => (one === undefined ? hint === null && hasParts(name) : one.isPart))
+      if (!isPart || opaque === undefined) return leaf
       // A recursive part becomes a text, since the paths of a tree would use up all columns. In a list, it is a map of texts.
       const text = { ...leaf, hint: 'text', path: opaque === 'value' ? leaf.path : [...leaf.path, '*'] }
       return opaque === 'value' ? text : [{ ...leaf, hint: 'map' }, text]
@@ -41,16 +41,19 @@ export function leavesIn(
 }
 
 /** Returns the producer's names for a path of `columns` within the field at `path`. A copy has these, such as `unit price`. */
-function writtenBelow(fields: readonly ValueField[], path: readonly string[], columns: readonly string[]): string[] {
-  let members = path.reduce(
-    (all, name, depth) => membersOf(all.find(one => !isFurther(one) && writtenName(one, depth === 0) === name)),
-    fields,
-  )
-  return columns.map(name => {
-    const field = members.find(one => folded(one.name) === folded(name))
-    members = membersOf(field)
+function writtenBelow(
+  fields: readonly ValueField[],
+  path: readonly string[],
+  columns: readonly string[],
+): { names: string[]; isPart: boolean } {
+  let field: UsedField | undefined
+  for (const [depth, name] of path.entries())
+    field = (depth === 0 ? fields : membersOf(field)).find(one => !isFurther(one) && writtenName(one, depth === 0) === name)
+  const names = columns.map(name => {
+    field = membersOf(field).find(one => folded(one.name) === folded(name))
     return field === undefined ? name : writtenName(field, false)
   })
+  return { names, isPart: field !== undefined && hasDecodedFields([field]) }
 }
 
 /** As in type hints, a list has the members of its elements, and `*` stands for the values of a map. */
@@ -58,5 +61,5 @@ function membersOf(field: ValueField | undefined): readonly ValueField[] {
   if (typeof field?.type !== 'object') return []
   if (groupKind(field.type) === 'struct') return field.type
   const inner = itemOf(field.type)
-  return groupKind(field.type) === 'list' ? membersOf(inner) : [{ name: '*', type: inner.type }]
+  return groupKind(field.type) === 'list' ? membersOf(inner) : [{ ...inner, name: '*' }]
 }

@@ -31,7 +31,6 @@ import {
 import { unnestBeside, unnestColumnsOf, unnestedBy, unquoted } from './text-syntax.ts'
 import type { TextOperand } from './text-syntax.ts'
 import { aliasOf, argumentsOf, call, cast, changedIn, column as columnNode, joinsIn, namesIn, nodesOf, tablesIn, text } from '../tree.ts'
-import { operator } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** A relation whose rows come from sources. */
@@ -74,8 +73,6 @@ export interface Unknown {
 export interface PassedParts {
   readonly uses: readonly SourceUse[]
   readonly access: Access
-  /** As in `PartUses`. */
-  readonly needingText: ReadonlySet<Node>
   /** Returns -1 for a table that is no source. */
   readonly sourceOf: (table: Node) => number
   readonly unnests: (node: Node) => boolean
@@ -377,16 +374,6 @@ export class PassedFields {
       if (types.some(type => type === 'timestamp' || typeof type === 'object')) this.#convert(column.origins)
       return printedAsText({ ...node, alias: '' }, types.includes('timestamp'))
     }
-    /** Returns the JSON of a recursive part whose column has bytes, of a list of such parts, or of a member of one. */
-    const partAt = (names: readonly string[] = []): Node | undefined => {
-      const length = names.findLastIndex((_, at) => resolve(names.slice(0, at + 1), scope) !== undefined) + 1
-      const column = length === 0 ? undefined : resolve(names.slice(0, length), scope)!
-      const isList = column?.origins.every(origin => kindOf(origin) === 'list') === true
-      const isBinary = column?.origins.every(origin => (isList ? elementOf(origin, true) : origin).path.at(-1)?.type === 'binary') === true
-      const json = isBinary ? jsonOf(column) : undefined
-      const whole = json && (isList ? call('from_json', json, text('["JSON"]')) : cast(json, 'JSON'))
-      return whole && names.slice(length).reduce((object, name) => operator('STRUCT_EXTRACT', object, text(name)), whole)
-    }
     for (const part of [...(select.select_list ?? []), { clauses }] as Node[]) {
       const former = part.class !== undefined && part.class !== 'STAR' && part.alias === undefined ? structuredClone(part) : undefined
       const parsesBytes = this.#parts.access === 'positions' && takeLastValues(part)
@@ -396,12 +383,6 @@ export class PassedFields {
         const other = column && textOf(operand, column)
         if (other !== undefined) replace(operand.node, other)
         isChanged ||= other !== undefined
-      }
-      for (const node of [...nodesOf(part, ({ type }) => type !== 'SUBQUERY')].filter(one => this.#parts.needingText.has(one))) {
-        const json = partAt(node.column_names)
-        if (json !== undefined && node === part) part.alias ??= node.column_names!.at(-1)!
-        if (json !== undefined) replace(node, json)
-        isChanged ||= json !== undefined && node !== part
       }
       if (isChanged && former !== undefined) this.unnamed.set(part, former)
       this.parsesBytes ||= parsesBytes

@@ -13,14 +13,13 @@ import type { Positioned } from './joined-lists.ts'
 import { keywords } from './functions.ts'
 import type { Functions } from './functions.ts'
 import { PartUses } from './part-uses.ts'
-import type { Form } from './part-uses.ts'
 import { PassedFields } from './passed-fields.ts'
 import type { Access } from './passed-fields.ts'
 import { passItem } from './passed-times.ts'
 import { resolveRecordNames } from './record-names.ts'
 import { SourceUse } from './source-use.ts'
 import { aliasOf, argumentsOf, call, changedBy, changedIn, column, conjunctsOf, integer, namesIn, nodesOf } from '../tree.ts'
-import { nameOf, refusal, rowNumber, selectOf, text } from '../tree.ts'
+import { nameOf, refusal, rowNumber, selectOf, selectsOf, text } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** Whether each visible common table expression flows, by its name in lower case. */
@@ -69,12 +68,12 @@ export class Rewriter {
   readonly #root: Node
 
   /** Throws SqlError. */
-  constructor(query: Node, sources: readonly QuerySource[], functions: Functions, access: Access, form?: Form) {
+  constructor(query: Node, sources: readonly QuerySource[], functions: Functions, access: Access) {
     this.#root = query
     const masked = new Set(nodesOf(query).flatMap(changedBy).map(folded))
     const spelled = new Set([...masked, ...namesIn([...nodesOf(query)]).flatMap(path => path.map(folded))])
     this.#functions = functions
-    this.parts = new PartUses(query, sources, form)
+    this.parts = new PartUses(query, sources)
     this.uses = this.parts.sources.map(source => new SourceUse(source, masked, spelled))
     this.#checkExpressions(query)
     if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
@@ -88,7 +87,6 @@ export class Rewriter {
     this.passed = new PassedFields(query, {
       uses: this.uses,
       access,
-      needingText: this.parts.needingText,
       sourceOf: table => this.#sourceOf(table),
       unnests: node => this.#unnests(node),
     })
@@ -378,9 +376,4 @@ function passTruncates(select: Node): void {
 function cteOf(table: Node, ctes: Ctes): boolean | undefined {
   const path = table.qualified_name?.path?.map(folded) ?? []
   return path.length === 1 || (path.length === 2 && path[0] === 'recurring') ? ctes.get(path.at(-1)!) : undefined
-}
-
-/** Returns the outermost SELECTs: the query itself, or the parts of its unions. */
-export function selectsOf(query: Node): Node[] {
-  return query.type === 'SET_OPERATION_NODE' ? query.children!.flatMap(selectsOf) : [query]
 }
