@@ -120,12 +120,16 @@ describe('the console of three brokers', needsBrowser, () => {
     await finding.waitFor({ state: 'detached' })
 
     await eventually('the copy', async () => (await read('copy')).length === 1)
-    await sees(page, 'All records are flushed')
+    await eventually('its flush', async () => (await api.call('GET /topics/:topic/table', { topic: 'copy' })).rows === 1)
+    await eventually('all flushes', async () =>
+      (await api.call('GET /overview', {})).brokers.every(({ status }) => status!.unflushedRecords === 0),
+    )
     for (let commits = 0; commits < 10; commits++) {
       await api.call('POST /groups/:group/reset', { group: 'idle', topic: 'source', to: 'latest' })
       for (const { status } of (await api.call('GET /overview', {})).brokers)
         assert.deepEqual([status!.unflushedRecords, status!.flushLagSeconds], [0, 0])
     }
+    await sees(page, 'All records are flushed')
 
     await page.goto(`${url}/#/topics/source`)
     await choose(page, 'Delete topic')

@@ -4,8 +4,9 @@
  */
 import type { Context } from './calls.ts'
 
-/** The delay is measured with a timer of this length after each read. */
+/** The delay is measured with a timer of `PROBE_MS`, whenever the search has read for `READ_MS`. */
 const PROBE_MS = 1
+const READ_MS = 10
 /** The weight of a new measurement in the average. */
 const WEIGHT = 0.25
 /** A delay up to this is normal. For each further multiple of it, a search rests as long as it has read. */
@@ -33,6 +34,7 @@ export class SearchPace {
     const { clock, signal } = this.#context
     const nowMs = clock.monotonic()
     if (this.#context.isWriting()) this.#writtenMs = nowMs
+    if (nowMs - this.#restedMs < READ_MS) return
     if (nowMs - this.#writtenMs < WRITING_MS) {
       await clock.sleep(PROBE_MS, signal)
       this.#delayMs += WEIGHT * (clock.monotonic() - nowMs - PROBE_MS - this.#delayMs)
