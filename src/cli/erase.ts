@@ -1,6 +1,6 @@
 /** `bayou erase`: previews and begins an erasure, and shows its progress and its receipt. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { InvalidArgumentError } from 'commander'
+import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Erasure, ErasurePreview } from '../http/api/contract/erasures.ts'
@@ -17,6 +17,8 @@ interface Options {
   readonly key?: readonly string[]
   readonly keyBase64?: readonly string[]
   readonly where?: string
+  readonly earlier?: 'erase' | 'keep'
+  readonly except?: string[]
   readonly dryRun?: boolean
   readonly yes?: boolean
   readonly wait?: boolean
@@ -41,6 +43,13 @@ export function erase(command: Command, cli: Cli): void {
     .option('-k, --key <key>', 'erase the records with this key (repeatable)', repeated)
     .option('--key-base64 <base64>', 'erase the records with this Base64-encoded binary key (repeatable)', repeatable(base64))
     .option('--where <condition>', 'erase the records that match this SQL condition (DuckDB syntax)', once)
+    .addOption(
+      new Option(
+        '--earlier <choice>',
+        "if a key's newest record matches: erase its earlier records too, or keep them as its state",
+      ).choices(['erase', 'keep']),
+    )
+    .option('--except <topic>', 'go on although this derived topic may keep rows that the erasure cannot find (repeatable)', repeated)
     .option('--dry-run', 'preview the matching records without erasing them')
     .option('-y, --yes', 'skip the preview and the confirmation prompt')
     .option('--wait', 'wait until the erasure completes, which takes a few minutes, and print its receipt')
@@ -64,14 +73,14 @@ function once(text: string, earlier?: string): string {
 
 async function run(session: Session, options: Options, topic: string, warn: (warnings: readonly string[]) => void): Promise<void> {
   const { api, terminal, json, show, confirm } = session
-  const { key = [], keyBase64 = [], where, dryRun = false, yes = false, wait = false, list = false, receipt } = options
+  const { key = [], keyBase64 = [], where, earlier, except, dryRun = false, yes = false, wait = false, list = false, receipt } = options
   const keys = [...key, ...keyBase64.map(text => ({ base64: text }))]
   if ([keys.length > 0, where !== undefined, list, receipt !== undefined].filter(Boolean).length !== 1)
     throw usageError('pass exactly one of --key, --where, --list or --receipt', `For example: bayou erase ${topic} --key alice`)
   if (list) return await listErasures(session, topic)
   if (receipt !== undefined)
     return await report(session, topic, await api.call('GET /topics/:topic/erasures/:id', { topic, id: receipt }), wait)
-  const request = { topic, ...(where === undefined ? { keys } : { where }) }
+  const request = { topic, earlier, except, ...(where === undefined ? { keys } : { where }) }
   terminal.progress(() => 'Searching the topic')
   if (dryRun || !yes) {
     const preview = await api.call('POST /topics/:topic/erasures/preview', request)

@@ -36,6 +36,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'table history': ['bayou table history orders --limit 5'],
   'table files': ['bayou table files orders'],
   'table version': ['bayou table version orders --partition 2 --offset 1000'],
+  'table accept': ['bayou table accept orders'],
   attach: ['bayou attach s3://my-bucket/tables/users --topic users --key id'],
   'link list': ['bayou link list'],
   'link check': [`bayou link check --bootstrap kafka:9092 --topics '.*'`],

@@ -58,6 +58,11 @@ export function table(command: Command, cli: Cli): void {
     cli,
     version,
   )
+  onBroker(
+    sub('accept <topic>', "declare the flaws of the topic's current-state table to be false alarms, so that queries read it again"),
+    cli,
+    accept,
+  )
 }
 
 async function describe({ api, terminal, json, show }: Session, _: object, topic: string): Promise<void> {
@@ -135,6 +140,14 @@ function typingText(
   const left = `${counted(rows, 'row')} in ${counted(files, 'file')} (${bytesText(bytes)})`
   if (problem !== null) return { text: `${left} are not typed: ${problem}`, style: 'red' }
   return { text: `${Math.floor((100 * Math.max(0, all - bytes)) / all)} % done; still to be typed: ${left}`, style: 'yellow' }
+}
+
+async function accept({ api, terminal, show }: Session, _: object, topic: string): Promise<void> {
+  const result = await api.call('POST /topics/:topic/table/accept', { topic })
+  show(result, () => {
+    for (const flaw of result.accepted) terminal.line(`Accepted: ${flaw}`)
+    if (result.accepted.length === 0) terminal.line(`current.${topic} has no flaw that can be accepted.`)
+  })
 }
 
 async function history({ api, terminal, show }: Session, { limit }: { limit?: number }, topic: string): Promise<void> {

@@ -12,6 +12,7 @@ import type { Env } from '../../storage/env.ts'
 import type { CurrentMaintainer } from '../../storage/erasure/current-table.ts'
 import type { ErasureOrder } from '../../storage/erasure/documents.ts'
 import { shardCount } from '../../storage/journal/shards.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { Serial } from '../../storage/tasks/serial.ts'
 import { flushLagOf } from '../../storage/shard/flush-lag.ts'
@@ -28,7 +29,7 @@ import type { EraseParts } from './erase-rows.ts'
 import type { UpsertProcess } from './upsert-process.ts'
 import { FILE_ROWS, WAIT_MS } from './upsert-step.ts'
 import { upsert } from './upsert.ts'
-import type { UpsertOutcome } from './upsert.ts'
+import type { Revival, UpsertOutcome } from './upsert.ts'
 
 export interface MaintainedTableParts {
   readonly config: Config
@@ -132,6 +133,15 @@ export class MaintainedTable implements CurrentMaintainer {
     return this.withLog(() => eraseRows(this.#eraseParts, order))
   }
 
+  async revive({ revived, ends }: ErasureOrder): Promise<void> {
+    if (revived === undefined) return
+    await this.withLog(async log => {
+      if ((await log.read()) === null) return
+      const outcome = await this.#upsert(false, { revived, ends })
+      if (outcome !== null && outcome.kind !== 'upserted') throw new StoreError('unavailable', 'the current-state table is not up to date')
+    })
+  }
+
   withLog<T>(task: (log: TableLog) => Promise<T>): Promise<T> {
     return this.#led.scope.run(() => this.#serial.run(() => task(this.log)))
   }
@@ -180,7 +190,7 @@ export class MaintainedTable implements CurrentMaintainer {
   }
 
   /** Returns null if there is nothing to upsert. */
-  async #upsert(flush: boolean): Promise<UpsertOutcome | null> {
+  async #upsert(flush: boolean, revival?: Revival): Promise<UpsertOutcome | null> {
     const { config, env, reader, process, layouts, log } = this.#parts
     const led = this.#led
     const { record: topic, scope } = led
@@ -200,7 +210,7 @@ export class MaintainedTable implements CurrentMaintainer {
     const { editedAt, metadata } = state
     const last = this.#upserted
     const isKnown = ends === last?.ends && complete === last.complete && editedAt === last.editedAt && metadata === last.metadata
-    if (ends === 0 || (isKnown && this.#nowMs < this.#dueMs)) return null
+    if (ends === 0 || (isKnown && revival === undefined && this.#nowMs < this.#dueMs)) return null
     const place = { store: fresh.store, location: fresh.location, log: { checkpoints: reader.checkpoints, clock: env.clock } }
     const { rows, bytes } = stepLimitsOf(config)
     const outcome = await upsert({
@@ -212,6 +222,7 @@ export class MaintainedTable implements CurrentMaintainer {
       config: led.config,
       source: { ...tableOf(place, state), state },
       completeBelow,
+      revival,
       logStartOf: partition => led.openPartition(partition)?.logStartOffset ?? notedStartOf(state, topic, partition),
       limits: { rows: rows * this.#stepShare, bytes: bytes * this.#stepShare },
       fileRows: FILE_ROWS,

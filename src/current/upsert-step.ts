@@ -17,7 +17,7 @@ import { inKeyOrder, readStep } from '../sql/changes/apply.ts'
 import type { ReadStep, StepParts, Stored } from '../sql/changes/apply.ts'
 import type { FileChanges } from '../sql/changes/calls.ts'
 import { changedOf, goneColumn, keyColumn, namesOf, outlasting, rankColumn, rowsOfFiles, storedColumns } from '../sql/changes/columns.ts'
-import { changesStored, storedValue } from '../sql/changes/shape.ts'
+import { storedValue } from '../sql/changes/shape.ts'
 import type { NextColumn } from '../sql/changes/shape.ts'
 import type { SortedRuns } from './sorted-runs.ts'
 
@@ -89,7 +89,7 @@ export async function upsertStep(parts: UpsertStepParts): Promise<UpsertedStep |
   let touched = read.touched.map(index => stored.files[index]!)
   const isScattered = !parts.step.isLast && touched.length > 2 && sumOf(touched, 'records') > ASIDE_ROWS * read.changes
   // A step that changes column types does not start the sorted runs: it must rewrite the notes, including the changes that wait there.
-  if (read.changes > 0 && (!runs.isEmpty || (isScattered && !changesStored(read.columns)))) {
+  if (read.changes > 0 && (!runs.isEmpty || (isScattered && !read.changesStored))) {
     await runs.add(job, read, parts.laterRows)
     touched = []
   }
@@ -100,13 +100,13 @@ export async function upsertStep(parts: UpsertStepParts): Promise<UpsertedStep |
   // Deletes must be noted if an older change can arrive after them. Only a database sends changes again; in other topics, only a tombstone
   // in another partition can overtake a record.
   const hasDeletes = read.facts.isDatabase || parts.partitions > 1
-  const notes = { path: NOTES_PATH, isDue: changesStored(read.columns), hasDeletes, sinceMs: nowMs - NOTED_MS }
+  const notes = { path: NOTES_PATH, isDue: read.changesStored, hasDeletes, sinceMs: nowMs - NOTED_MS }
   const waitsSinceMs = read.facts.isDatabase ? nowMs - WAIT_MS : null
   const folded = await read.fold(touched.length > 0 ? STORED_ROWS : null, { waitsSinceMs, notes })
   if (folded.hasWrittenNotes) await job.unlessEnded(source.store.put(notesKey, [await readFile(join(job.folder, NOTES_PATH))]))
 
   const stays = outlasting(stored.facts, folded.facts)
-  const due = changesStored(read.columns) ? stored.files : stays === 'true' ? [] : await copies.withOthersThan(stays)
+  const due = read.changesStored ? stored.files : stays === 'true' ? [] : await copies.withOthersThan(stays)
   const groups = groupsOf(stored.files, folded.files, new Set(due), parts.fileRows)
   const retired = read.columns.filter(({ value }) => value === null).map(({ field }) => field.name)
   const written = await writeGroups(parts, groups, { read, copies, stays })

@@ -28,6 +28,7 @@ import type { TypingProgress } from '../../storage/delta/typing-progress.ts'
 import type { Env } from '../../storage/env.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { DeltaField, DeltaType } from '../../storage/parquet/foreign/json-text.ts'
+import type { Positions } from '../../storage/parquet/positions.ts'
 import type { TopicLogConfig } from '../../storage/partition/types.ts'
 import { notesKey } from '../../storage/paths.ts'
 import type { Offset } from '../../storage/types.ts'
@@ -38,6 +39,12 @@ import type { UpsertProcess } from './upsert-process.ts'
 import { upsertStep } from './upsert-step.ts'
 import type { UpsertedStep } from './upsert-step.ts'
 import { SortedRuns } from './sorted-runs.ts'
+
+/** The earlier records of keys whose newest record was erased. They are applied again, with all records from `ends` on, which may be newer. */
+export interface Revival {
+  readonly revived: Positions
+  readonly ends: readonly Offset[]
+}
 
 export interface UpsertParts {
   readonly env: Env
@@ -50,6 +57,7 @@ export interface UpsertParts {
   /** The offset below which `source` has every record. */
   readonly completeBelow: (partition: number) => Offset
   readonly logStartOf: (partition: number) => Offset
+  readonly revival?: Revival | undefined
   readonly limits: StepLimits
   /** The maximum number of rows in a file. */
   readonly fileRows: number
@@ -124,7 +132,10 @@ class Upsert {
 
   async #steps(): Promise<UpsertedStep | UpsertOutcome> {
     const { source, topic, env, process, layouts, limits, fileRows, compression, logStartOf, completeBelow, warn, signal } = this.#parts
-    const { values } = this.#parts.config
+    const {
+      revival,
+      config: { values },
+    } = this.#parts
     const removableBelow = (partition: number): Offset => Math.min(logStartOf(partition), completeBelow(partition))
     const continued = await this.#continued()
     let [stored, isAnew] = [continued ?? emptyFor(source), continued === null]
@@ -132,12 +143,11 @@ class Upsert {
       const hasOtherColumns = this.#hasChangedColumns(stored.facts) || hasReturnedToBytes(stored, source, values)
       const isBackfill = !isAnew && hasOtherColumns && (this.#progress?.files ?? 0) === 0
       const upsertedOf = (partition: number): Offset => (isAnew ? 0 : (this.#before!.txns.get(appIds.partition(partition)) ?? 0))
-      const backlog = new Backlog(source.state, topic.partitions, isBackfill ? () => 0 : upsertedOf)
+      const appliedOf = (at: number): Offset => Math.min(upsertedOf(at), revival === undefined ? Infinity : (revival.ends[at] ?? 0))
+      const startOf = (at: number): Offset => (isBackfill ? 0 : Math.min(appliedOf(at), revival?.revived.get(at)?.[0] ?? Infinity))
+      const backlog = new Backlog(source.state, topic.partitions, startOf)
       if (this.#lacksColumns(backlog)) return { kind: 'typing', problem: this.#progress!.problem }
-      const upserted = Array.from(
-        { length: isBackfill ? topic.partitions : 0 },
-        (_, partition) => [partition, upsertedOf(partition)] as const,
-      )
+      const upserted = Array.from({ length: topic.partitions }, (_, partition) => [partition, appliedOf(partition)] as const)
       if (isAnew || isBackfill || !this.#hasChangedColumns(stored.facts))
         stored = { ...stored, facts: { ...stored.facts, typing: typingIn(source.state) } }
       if (isBackfill) stored = this.#withUntyped(stored, backlog, removableBelow)
@@ -166,6 +176,7 @@ class Upsert {
           location: this.#location,
           compression,
           upserted,
+          revived: revival && [...revival.revived],
           restartsWith,
           nowMs: this.#nowMs,
         }

@@ -1,6 +1,6 @@
 /** Finds the rows of a derived topic that must be erased because of an erasure in its source. */
-import { rowsBefore, sparingDeletes } from '../../storage/erasure/deletes.ts'
-import type { ErasedKeys } from '../../storage/erasure/documents.ts'
+import { earlierRecords, settleKeys } from '../../storage/erasure/deletes.ts'
+import type { Earlier, ErasedKeys } from '../../storage/erasure/documents.ts'
 import { readFingerprints } from '../../storage/erasure/fingerprints.ts'
 import { nameOfRule } from '../../storage/erasure/keyed-hashes.ts'
 import { filesAt, searchKeys } from '../../storage/erasure/search.ts'
@@ -24,12 +24,13 @@ export interface Wanted {
    * partition of the topic `source`, the first offset that came after the erase request.
    */
   readonly keys: (ErasedKeys & { readonly source: TopicId }) | null
-  /** Whether compaction may remove the rows that a tombstone of the source hides. */
-  readonly dropsHidden: boolean
+  /** `erase` takes only rows of `sources`. */
+  readonly earlier: Earlier | undefined
 }
 
 export interface ErasedRows {
   readonly positions: Positions
+  readonly revived?: Positions
   /** Whether there may be more rows than one erasure can hold, which is `RUNS_MAX` runs of consecutive offsets. */
   readonly isCut: boolean
   /** Whether tombstones were left out of `positions`, because they hide older rows that stay. */
@@ -40,11 +41,17 @@ export interface ErasedRows {
 
 const ORIGIN = `string_split(list_filter("headers", lambda h: h['key'] = ${literal(originHeader)})[-1]['value']::VARCHAR, ':')`
 
+/** Returns the rows that were made from records of `source`, each with its place (`p`, `o`) and that of its record (`sp`, `so`). */
+export function originsIn(rows: string, source: TopicId): string {
+  const origins = `SELECT "partition" AS p, "offset" AS o, ${ORIGIN} AS origin FROM ${rows}`
+  return `(SELECT p, o, TRY_CAST(origin[2] AS BIGINT) AS sp, TRY_CAST(origin[3] AS BIGINT) AS so FROM (${origins}) WHERE origin[1] = ${literal(source)})`
+}
+
 /** Throws SqlError, and the errors of `searchKeys`. */
 export async function erasedRows(
   run: RunJob,
   table: Table,
-  { sources, keys, dropsHidden }: Wanted,
+  { sources, keys, earlier, hasCurrentTable }: Wanted & { readonly hasCurrentTable: boolean },
   deps: SearchDependencies,
 ): Promise<ErasedRows> {
   const { state } = table
@@ -54,8 +61,7 @@ export async function erasedRows(
   let runs: Run[] = []
   const add = (more: Iterable<Run>): void => void (runs = [...runsOf(positionsOf([...runs, ...more]))])
   const search = async (job: Job, files: Table['files'], source: TopicId, erased: Positions): Promise<void> => {
-    const origins = `SELECT "partition" AS p, "offset" AS o, ${ORIGIN} AS origin FROM ${await job.mount({ ...table, files })}`
-    const rows = `(SELECT p, o, TRY_CAST(origin[2] AS BIGINT) AS sp, TRY_CAST(origin[3] AS BIGINT) AS so FROM (${origins}) WHERE origin[1] = ${literal(source)})`
+    const rows = originsIn(await job.mount({ ...table, files }), source)
     const isLater = keys?.source === source ? `so >= coalesce(list_value(${keys.below.join(', ')})[sp + 1], 0)` : 'false'
     const all = await marked(job, await marked(job, rows, 'erased', erased, ['sp', 'so']), 'keyed', keyed)
     add(await runsIn(job, `(FROM ${all} WHERE erased OR (keyed AND NOT ${isLater}))`))
@@ -70,7 +76,7 @@ export async function erasedRows(
       runs.length = Math.min(runs.length, RUNS_MAX)
     }
   const isOfSources = `${ORIGIN}[1] IN (${Array.from(sources.keys(), literal).join(', ')})`
-  const hidden = dropsHidden ? await rowsBefore('deletes', state, positionsOf(runs), deps) : new Map()
+  const hidden = earlier === 'erase' ? await earlierRecords(state, positionsOf(runs), 'all', deps) : new Map()
   for (const files of hidden.size === 0 ? [] : inGroups(filesAt(state, hidden)))
     await run(async job => {
       const rows = `(SELECT "partition" AS p, "offset" AS o FROM ${await job.mount({ ...table, files })} WHERE ${isOfSources})`
@@ -78,8 +84,13 @@ export async function erasedRows(
     })
   // Runs beyond the limit are left to the next round. The first runs hold the older rows of a partition, so no tombstone is erased before
   // the rows that it hides.
-  const { positions, spared } = await sparingDeletes(state, positionsOf(runs.slice(0, RUNS_MAX)), deps)
-  return { positions, isCut: runs.length >= RUNS_MAX, keepsTombstones: spared > 0, later }
+  const { positions, spared, revived } = await settleKeys(
+    state,
+    positionsOf(runs.slice(0, RUNS_MAX)),
+    { earlier: earlier === 'keep' ? earlier : undefined, hasCurrentTable },
+    deps,
+  )
+  return { positions, revived, isCut: runs.length >= RUNS_MAX, keepsTombstones: spared > 0, later }
 }
 
 async function withKeys({ state }: Table, erasure: ErasedKeys, deps: SearchDependencies): Promise<Positions> {

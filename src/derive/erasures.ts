@@ -21,6 +21,7 @@ import { RUNS_MAX, flushAll } from '../../storage/erasure/selection.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { storedTopic } from '../../storage/journal/soft-deleted-topics.ts'
 import { obstacleTo } from '../../storage/journal/obstacles.ts'
+import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { countOf, runsOf, union } from '../../storage/parquet/positions.ts'
 import type { TopicId, Uuid } from '../../storage/types.ts'
 import type { BrokerParts } from '../http/api/broker/parts.ts'
@@ -104,9 +105,9 @@ export class DerivedErasures {
     const topic = storedTopic(journal.state, order.topicId)
     if (topic === undefined) throw new Error('the topic is purged')
     // A restored topic has no query, so nothing says that its keys are those of its sources.
-    const { positions, isCut, keepsTombstones } = await this.#search(
+    const { positions, revived, isCut, keepsTombstones } = await this.#search(
       topic,
-      { sources: origins!, keys: null, dropsHidden: false },
+      { sources: origins!, keys: null, earlier: undefined },
       false,
       signal,
     )
@@ -116,7 +117,7 @@ export class DerivedErasures {
       ...(keepsTombstones ? gapsIn([topic], TOMBSTONES, ancestry) : []),
       ...(isCut ? gapsIn([topic], 'beyond those that one erasure takes', ancestry) : []),
     ]
-    await writeFound(engine.store, { ...order, positions, records: countOf(positions), gaps: notesOf(gaps) })
+    await writeFound(engine.store, { ...order, positions, revived, records: countOf(positions), gaps: notesOf(gaps) })
   }
 
   async #search(topic: TopicRecord, wanted: Wanted, flush: boolean, signal: AbortSignal): Promise<ErasedRows & { state: TableState }> {
@@ -125,7 +126,11 @@ export class DerivedErasures {
     const fresh = await tables.reader.open(topic, { flush, signal })
     const state = await fresh.read()
     const table = tableOf({ store, location: fresh.location, log: { checkpoints, clock: broker.env.clock } }, state)
-    return { state, ...(await erasedRows(work => this.#sql.run(work, signal), table, wanted, { store, parquet, signal })) }
+    const hasCurrentTable = (await tables.reader.openCurrent(topic, true)?.readIfExists()) != null
+    return {
+      state,
+      ...(await erasedRows(work => this.#sql.run(work, signal), table, { ...wanted, hasCurrentTable }, { store, parquet, signal })),
+    }
   }
 
   async #begin(name: ErasureName, topic: TopicRecord, source: ErasureOrder, ancestry: Ancestry, signal: AbortSignal): Promise<void> {
@@ -135,7 +140,7 @@ export class DerivedErasures {
     await this.#endSteps(topic, signal)
     const ends = await flushAll(engine.shardNetwork.of({ id: null, topicId: topic.id }), topic.partitions, env.clock, signal)
     const wanted = await this.#wantedOf(topic, source, ancestry)
-    const { state, positions, isCut, keepsTombstones, later } = await this.#search(topic, wanted, true, signal)
+    const { state, positions, revived, isCut, keepsTombstones, later } = await this.#search(topic, wanted, true, signal)
     const { requestedMs, requestedBy } = source
     const facts = {
       ...name,
@@ -164,6 +169,8 @@ export class DerivedErasures {
     const keys = wanted.sources.size === topic.derivedFrom!.length ? wanted.keys : null
     const below = ends.map((end, partition) => Math.min(end, later.get(partition) ?? end))
     const more = {
+      earlier: source.earlier && wanted.earlier,
+      revived,
       named: namedIn(kept),
       ...(keys !== null && { keys: { topicId: keys.topicId, id: keys.id, below } }),
       ...(isCut && { isCut }),
@@ -177,32 +184,13 @@ export class DerivedErasures {
     const { topicId, id, clusterId, ends, condition, fingerprints } = source
     const origins = ancestry.sourcesFor(topic, topicId)
     // A repeated erasure finds no records in the source, so it also covers the earlier erasures that never reached this topic.
-    const orders = [source, ...(await this.#missedBy(topic, new Set([topicId, ...origins]), ancestry))]
+    const orders = [source, ...(await missedBy(this.#parts.broker.engine.store, topic, new Set([topicId, ...origins]), ancestry))]
     const erasedIn = (origin: TopicId) => orders.flatMap(order => ancestry.lineage.positionsIn({ clusterId, topicId: origin }, order) ?? [])
     const sources = new Map(origins.map(origin => [origin, union(erasedIn(origin))]))
-    // Keys are matched only if the query has always kept the source's keys: a computed key with the same bytes may stand for another
-    // person.
-    const hasItsKeys = topic.derivation !== undefined && !hasHadOtherKeys(topic.derivation)
     const keys = condition === 'key' && fingerprints === 'written' ? { topicId, id, below: ends } : source.keys
-    return {
-      sources,
-      keys: hasItsKeys && keys !== undefined ? { ...keys, source: topicId } : null,
-      dropsHidden: hasItsKeys && isCompacted(topic, this.#parts.broker.config),
-    }
-  }
-
-  /** Returns the earlier erasures in `sourceIds` that never reached `topic`, for example because it was soft-deleted at the time. */
-  async #missedBy(topic: TopicRecord, sourceIds: Iterable<TopicId>, { lineage }: Ancestry): Promise<ErasureOrder[]> {
-    const { store } = this.#parts.broker.engine
-    const reached = new Set(await listReceipts(store, topic.id))
-    // Erasures from before the topic's creation are skipped, except for a restored topic, whose rows are older than the topic itself.
-    const sinceMs = lineage.familyOf(topic.id) === topic.id ? topic.createdMs - CLOCKS_MS : -Infinity
-    const missed: ErasureOrder[] = []
-    for (const topicId of sourceIds) {
-      const ids = (await listReceipts(store, topicId, sinceMs)).filter(id => !reached.has(followingId(id, topic, 0)))
-      await atOnce(READS_AT_ONCE, ids, async id => void missed.push(await readOrder(store, { topicId, id })))
-    }
-    return missed
+    if (!hasItsKeys(topic)) return { sources, keys: null, earlier: source.earlier === 'keep' ? 'keep' : undefined }
+    const earlier = source.earlier ?? (isCompacted(topic, this.#parts.broker.config) ? 'erase' : undefined)
+    return { sources, keys: keys === undefined ? null : { ...keys, source: topicId }, earlier }
   }
 
   /**
@@ -227,6 +215,29 @@ export class DerivedErasures {
     // A compaction pass that is still running has not been recorded yet, so any compacted source counts.
     return isCompacted(source, broker.config) ? [...new Set([...losses, 'compaction' as const])] : losses
   }
+}
+
+/** Whether a topic's query has always kept the keys of its source. A computed key with the same bytes may stand for another person. */
+export function hasItsKeys({ derivation }: TopicRecord): boolean {
+  return derivation !== undefined && !hasHadOtherKeys(derivation)
+}
+
+/** Returns the earlier erasures in `sourceIds` that never reached `topic`, for example because it was soft-deleted at the time. */
+export async function missedBy(
+  store: ObjectStore,
+  topic: TopicRecord,
+  sourceIds: Iterable<TopicId>,
+  { lineage }: Ancestry,
+): Promise<ErasureOrder[]> {
+  const reached = new Set(await listReceipts(store, topic.id))
+  // Erasures from before the topic's creation are skipped, except for a restored topic, whose rows are older than the topic itself.
+  const sinceMs = lineage.familyOf(topic.id) === topic.id ? topic.createdMs - CLOCKS_MS : -Infinity
+  const missed: ErasureOrder[] = []
+  for (const topicId of sourceIds) {
+    const ids = (await listReceipts(store, topicId, sinceMs)).filter(id => !reached.has(followingId(id, topic, 0)))
+    await atOnce(READS_AT_ONCE, ids, async id => void missed.push(await readOrder(store, { topicId, id })))
+  }
+  return missed
 }
 
 function followingId(erasureId: Uuid, { id }: TopicRecord, round: number): Uuid {

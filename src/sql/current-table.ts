@@ -8,11 +8,20 @@
 import { Backlog, noRecords } from '../../storage/current/backlog.ts'
 import type { BacklogStep } from '../../storage/current/backlog.ts'
 import { TABLE } from '../../storage/current/debezium/moments.ts'
-import { DOUBTFUL, compactionFlawsOf, criteriaOf, droppedWarningsOf, formerColumnsIn, tableFlawsOf } from '../../storage/current/flaws.ts'
+import {
+  DOUBTFUL,
+  acceptAdvice,
+  compactionFlawsOf,
+  concerns,
+  criteriaOf,
+  formerColumnsIn,
+  tableFlawsOf,
+} from '../../storage/current/flaws.ts'
 import type { RowFacts } from '../../storage/current/flaws.ts'
 import { currentTableOf } from '../../storage/current/location.ts'
 import { hasFirstRecords, mayHaveLost, notedStartOf, withEdits } from '../../storage/current/losses.ts'
 import { hasChangedColumns } from '../../storage/current/changed-columns.ts'
+import type { Flaw } from '../../storage/current/source-flaws.ts'
 import { appIds, fileFactsOf, withValues } from '../../storage/current/table-format.ts'
 import type { Facts, RowFlaw } from '../../storage/current/table-format.ts'
 import { envelopesOf } from '../../storage/current/envelopes.ts'
@@ -31,6 +40,7 @@ import { outlasting, rankColumn, storedColumns } from './changes/columns.ts'
 import { shapeOf, storedValue } from './changes/shape.ts'
 import { structIn } from './declared-decimals.ts'
 import { SqlError } from './errors.ts'
+import type { TableUse } from './fields/table-use.ts'
 import { folded, identifier, literal } from './sql-text.ts'
 import { typedValue } from './sql-types.ts'
 import { tableOf } from './tables.ts'
@@ -39,7 +49,7 @@ import { configsOf } from '../topics/topic-configs.ts'
 
 /** Returns null if the topic has no Delta table yet. Throws SqlError if the rows need a current-state table that does not exist. */
 export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<MaintainedRows | null> {
-  const { job, id, topic, table, current, values, layouts, warnings } = maintained
+  const { job, id, topic, table, current, values, layouts, uses, lacks } = maintained
   if (table.state === null) return null
   const source = { ...table, state: table.state }
   const progress = typingProgress(source.state, values)
@@ -85,14 +95,15 @@ export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<Mai
 
   const isMisread = stored.facts.isMisread === true || (read.signs.isDatabase && !read.facts.isDatabase)
   const facts = withEdits({ ...outcome.facts, isMisread }, source.state)
-  if (read.isDoubtful) warnings.push(`current.${topic.name} ${DOUBTFUL}.`)
+  if (read.isDoubtful) lacks.push(`current.${topic.name} ${DOUBTFUL}. Try again.`)
   const found = await flawedPartsOf(maintained, rows, stored, facts, outcome.flaws.filter(isFlaw))
   const parts = found.map(part => ({ ...part, flaws: part.flaws.filter(isFlaw) }))
-  for (const text of tableFlawsOf(facts, parts))
-    warnings.push(`current.${topic.name} differs from ${facts.isDatabase ? 'the database' : 'its source'}: ${text}.`)
+  const flaws = tableFlawsOf(facts, parts).filter(flaw => uses.some(use => isRead(flaw, use, columns)))
+  for (const { text } of flaws)
+    lacks.push(`current.${topic.name} differs from ${facts.isDatabase ? 'the database' : 'its source'}: ${text}.`)
+  if (flaws.length > 0 && hasTable) lacks.push(acceptAdvice(topic.name))
   if (!hasTable && isCompacted(topic))
-    for (const text of compactionFlawsOf(facts)) warnings.push(`current.${topic.name} may differ from the database: ${text}.`)
-  warnings.push(...droppedWarningsOf(topic.name, maintained.columnNames, facts))
+    for (const text of compactionFlawsOf(facts)) lacks.push(`current.${topic.name} may differ from its source: ${text}.`)
   // Hides former columns (which the topic has lost by a change of its format) if they are all null, as the table will after the upsert.
   // Such a column would hide the field of the same name in `value`.
   const emptied = formerColumnsIn(facts, parts).length === 0 ? facts.formerColumns : undefined
@@ -105,6 +116,15 @@ export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<Mai
   }
 }
 
+/** Whether a statement reads what a flaw affects. */
+function isRead(flaw: Flaw, { paths, stars, rowNames, filter }: TableUse, columns: readonly DeltaField[]): boolean {
+  if (filter === 'false') return false
+  const names = columns.map(({ name }) => folded(name))
+  const excepts = rowNames.some(name => !names.includes(folded(name))) ? [[]] : stars
+  const read = [...paths.flat(), ...names.filter(name => excepts.some(except => !except.includes(name)))]
+  return flaw.columns === undefined || read.some(name => concerns(flaw, name))
+}
+
 interface Start {
   readonly stored: Stored
   /** Whether the query builds all rows from the topic. */
@@ -113,11 +133,11 @@ interface Start {
   readonly upserted: StepParts['upserted']
 }
 
-/** Returns what the next upsert will do, if that fits into one step. Otherwise warns of the rest, or refuses if no rows are stored. */
-function startOf({ topic, current, values, limits, warnings }: MaintainedTopic, source: Source, progress: TypingProgress | null): Start {
+/** Returns what the next upsert will do, if that fits into one step. Otherwise notes the lack, or refuses if no rows are stored. */
+function startOf({ topic, current, values, limits, lacks }: MaintainedTopic, source: Source, progress: TypingProgress | null): Start {
   const { state, fields } = source
   const whole = (): BacklogStep => new Backlog(state, topic.partitions, () => 0).take(limits)
-  const warn = (why: string): void => void warnings.push(`Rows of current.${topic.name} may lack values until ${why}.`)
+  const warn = (why: string): void => void lacks.push(`Rows of current.${topic.name} may lack values until ${why}.`)
   const isTyping = progress !== null && progress.files > 0
   const partitions = Array.from({ length: topic.partitions }, (_, partition) => partition)
   if (isTyping) warn(`its topic is typed again: bayou table ${topic.name} shows how far that is`)
@@ -133,20 +153,23 @@ function startOf({ topic, current, values, limits, warnings }: MaintainedTopic, 
         `without bayou.current.table=true, its topic may have at most ${limits.rows} records and ${limits.bytes} bytes`,
         setConfig,
       )
-    if (!isDue && partitions.some(partition => notedStartOf(state, topic, partition) > 0))
+    const hasLost = partitions.some(partition => notedStartOf(state, topic, partition) > 0)
+    if (hasLost && !isDue)
       throw refusal(
         'retention or DeleteRecords has removed records, and only bayou.current.table=true keeps the keys of such records',
         `${setConfig}, which builds the table from the records that remain.`,
       )
-    if (isDue && !isCompacted(topic) && !hasFirstRecords(state, topic))
-      warnings.push(`current.${topic.name} may lack keys: its topic does not begin at offset 0, and its table is not made yet.`)
+    if (hasLost)
+      lacks.push(`current.${topic.name} may lack keys: its topic does not begin at offset 0, and its table is not made yet. Try again.`)
     return { stored: emptyFor(source), isAnew: true, step, upserted: [] }
   }
 
   const stored = storedIn(current, topic.name)
   const upsertedOf = (partition: number): number => current.txns.get(appIds.partition(partition)) ?? 0
   if (mayHaveLost(state, topic, upsertedOf))
-    warnings.push(`current.${topic.name} may lack changes: retention or compaction has passed records that are not merged into its table.`)
+    lacks.push(
+      `current.${topic.name} may lack changes: retention or compaction has passed records that are not merged into its table yet. Try again.`,
+    )
   const hasOtherColumns = (progress !== null && hasChangedColumns(stored.facts, state)) || hasReturnedToBytes(stored, source, values)
   if (!isTyping && hasOtherColumns) {
     const step = whole()
@@ -159,7 +182,7 @@ function startOf({ topic, current, values, limits, warnings }: MaintainedTopic, 
   const backlog = new Backlog(state, topic.partitions, upsertedOf)
   const waiting = backlog.rows
   const step = backlog.take(limits)
-  if (!step.isLast) warnings.push(`current.${topic.name} lacks about ${waiting} records that are not merged into its table yet.`)
+  if (!step.isLast) lacks.push(`current.${topic.name} lacks about ${waiting} records that are not merged into its table yet. Try again.`)
   return { stored, isAnew: false, step: step.isLast ? step : noRecords, upserted: [] }
 }
 

@@ -128,7 +128,8 @@ async function answer(
     const { view, topic } = name
     const { rows: all, table, current } = sources.get(topic.id)!
     const formats = topics.formatsOf(topic)
-    const common = { job, topic, table, columnNames: inspection.columnNames, warnings, lacks }
+    const uses = inspection.tableUses.filter(use => pathText(use.table) === pathText(name.path))
+    const common = { job, topic, table, uses, warnings, lacks }
     const ofMaintained = { ...common, id: `bayou current ${index}`, limits: topics.stepLimits, values: formats.values }
     const maintained = (await view.maintained?.({ ...ofMaintained, layouts: topics.layouts, current: current ?? null })) ?? null
     const rows = maintained?.records ?? view.narrow?.(all, table) ?? all

@@ -8,6 +8,7 @@ import type { ValuesConfig } from '../../storage/partition/types.ts'
 import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { Config } from '../config/settings.ts'
+import type { TableUse } from './fields/table-use.ts'
 import type { Job } from './job.ts'
 import type { Table } from './tables.ts'
 
@@ -23,8 +24,8 @@ export interface MaintainedTopic {
   readonly job: Job
   readonly topic: TopicRecord
   readonly table: Table
-  /** All names in the statement that may be columns or fields. */
-  readonly columnNames: readonly string[]
+  /** What the statement does with the view. */
+  readonly uses: readonly TableUse[]
   /** The warnings of the answer, to which a view may add. */
   readonly warnings: string[]
   /** What the answer is known to lack, each with its remedy. An entry refuses the query. */

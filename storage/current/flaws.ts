@@ -1,14 +1,17 @@
 /** Describes flaws: reasons why the current rows of a topic may differ from the rows of its source database. */
+import { crc32 } from 'node:zlib'
 import type { Metadata } from '../delta/actions.ts'
 import { currentFlawsProperty, namesOf, withFlawsIn } from '../delta/flaws.ts'
 import type { TableFile } from '../delta/table-file.ts'
 import type { TableState } from '../delta/table-state.ts'
 import { TIMESTAMP } from './debezium/moments.ts'
 import { SourceTables, isRouted } from './debezium/source-tables.ts'
-import { SEND_AGAIN, hasRowsAsText, sharesKeySchemas, sourceFlawsOf } from './source-flaws.ts'
-import { droppedAmong, keyChangeMs } from './source-schema.ts'
-import type { Rename, SourceSchema } from './source-schema.ts'
-import { factsOf, fileFactsOf } from './table-format.ts'
+import { hasAliases } from './key-ids.ts'
+import { SEND_AGAIN, hasRowsAsText, ofColumns, ofRows, sharesKeySchemas, sourceFlawsOf } from './source-flaws.ts'
+import type { Flaw } from './source-flaws.ts'
+import { droppedColumnsOf, keyChangeMs } from './source-schema.ts'
+import type { Rename } from './source-schema.ts'
+import { factsOf, fileFactsOf, withFacts } from './table-format.ts'
 import type { Facts, FileFacts } from './table-format.ts'
 
 const LACKS_KEYS =
@@ -26,8 +29,15 @@ const MIXED_TABLES =
   'send a truncate event, and take a new snapshot (docs/CDC.md)'
 
 const RETURNED_ROWS =
-  'rows that were deleted are back, because the connector has repeated changes that are older than the deletes which the table remembers; ' +
+  'rows that were deleted may be back, because the connector has sent changes that are older than the deletes which the table remembers; ' +
   'wait until it has repeated these deletes too'
+
+const EDITED =
+  "another program has deleted or changed rows of the topic's table, and the current-state table still has the old rows; " +
+  'delete the folder of the current-state table, which is then built from what the topic still has'
+
+const MISREAD =
+  'the current-state table was created before the topic contained database change events; delete its folder to build it from the topic'
 
 const NO_COLUMNS = 'some rows have NULL in the columns of their messages, because the format is bytes; bayou.value.format=auto fills them'
 
@@ -36,9 +46,30 @@ export const DOUBTFUL = 'was not checked for another key or renamed columns, bec
 /** What is known of some rows of a current-state table. */
 export type RowFacts = Pick<FileFacts, 'flaws' | 'oldestMs' | 'tables' | 'empty'>
 
-/** Returns the flaws of a current-state table, as texts. `parts` must cover all its rows. */
-export function tableFlawsOf(facts: Facts, parts: readonly RowFacts[]): string[] {
-  const ofRows = parts.flatMap(({ flaws }) => flaws)
+/** The suffix of a column that has a field's values of one type, such as `_long`. */
+const TYPE_SUFFIX = /_(string|binary|boolean|integer|long|float|double|date|timestamp|decimal|struct|array|list|map)(_\w*)?$/
+
+/** Returns the flaws of a current-state table that no user has accepted. `parts` must cover all its rows. */
+export function tableFlawsOf(facts: Facts, parts: readonly RowFacts[]): Flaw[] {
+  return withoutAccepted(flawsOf(facts, parts), facts)
+}
+
+/** Whether a flaw concerns a column, or the field whose values of one type that column has. */
+export function concerns({ columns }: Flaw, column: string): boolean {
+  const names = [column, column.replace(TYPE_SUFFIX, '')].map(name => name.toLowerCase())
+  return columns?.some(name => names.includes(name.toLowerCase())) ?? true
+}
+
+function withoutAccepted(flaws: readonly Flaw[], { accepted = [] }: Facts): Flaw[] {
+  return flaws.filter(flaw => !checksumsOf(flaw).every(checksum => accepted.includes(checksum)))
+}
+
+function checksumsOf({ causes }: Flaw): number[] {
+  return causes.map(cause => crc32(cause))
+}
+
+function flawsOf(facts: Facts, parts: readonly RowFacts[]): Flaw[] {
+  const marks = [...new Set(parts.flatMap(({ flaws }) => flaws))]
   const oldestMs = parts.reduce((least, part) => Math.min(least, part.oldestMs), Infinity)
   const oldest = new Map<number, number>()
   for (const part of parts)
@@ -49,35 +80,62 @@ export function tableFlawsOf(facts: Facts, parts: readonly RowFacts[]): string[]
   )
   const former = formerColumnsIn(facts, parts)
   const keyMs = keyChangeMs(facts)
-  const columnsOf = (kind: string): string[] => [...new Set(ofRows.flatMap(flaw => (flaw.startsWith(kind) ? flaw.slice(kind.length) : [])))]
-  const [left, bytes, scales, kept] = [columnsOf('left:'), columnsOf('bytes:'), columnsOf('scale:'), columnsOf('kept:')]
-  const nulled = columnsOf('nulled:').filter(name => facts.withPlaceholders?.includes(name) !== true)
+  const dropped = droppedColumnsOf(facts)
+  const marked = (kind: string, textOf: (names: string) => string, except: readonly string[] = []): Flaw | false => {
+    const columns = marks.flatMap(mark => (mark.startsWith(`${kind}:`) ? mark.slice(kind.length + 1) : []))
+    return ofColumns(
+      kind,
+      columns.filter(name => !dropped.has(name) && !except.includes(name)).map(column => ({ column })),
+      textOf,
+    )
+  }
+  const alsoIn = (flaw: Flaw | false, more: readonly string[]): Flaw | false => flaw && { ...flaw, columns: [...flaw.columns!, ...more] }
+  const reinsertMs = facts.reinsert?.insert[TIMESTAMP] ?? -Infinity
   return [
-    left.length > 0 &&
-      `some rows have Debezium's placeholder in ${namesOf(left)}, because the topic does not contain the change event that had the value; take a new snapshot`,
-    bytes.length > 0 &&
-      `some rows have Debezium's placeholder in ${namesOf(bytes)}, which has no column; bayou.value.format=auto gives it one`,
-    scales.length > 0 && `decimals in ${namesOf(scales)} lack their scale; bayou.value.format=auto reads each message with its own`,
-    ofRows.includes('patch') && LACKS_DOCUMENTS,
-    kept.length > 0 && largeListsText(kept),
-    nulled.length > 0 && nulledText(nulled),
-    ofRows.includes('repeat') && RETURNED_ROWS,
-    facts.shape === 'documents' && hasRowsAsText(facts) && ROWS_AS_TEXT,
-    facts.lacksKeys === true && LACKS_KEYS,
+    marked(
+      'left',
+      names =>
+        `some rows have Debezium's placeholder in ${names}, because the topic does not contain the change event that had the value; take a new snapshot`,
+    ),
+    alsoIn(
+      marked(
+        'bytes',
+        names => `some rows have Debezium's placeholder in ${names}, which has no column; bayou.value.format=auto gives it one`,
+      ),
+      ['value', 'after', 'payload'],
+    ),
+    marked('scale', names => `decimals in ${names} lack their scale; bayou.value.format=auto reads each message with its own`),
+    marks.includes('patch') && ofRows(LACKS_DOCUMENTS),
+    marked('kept', largeListsText),
+    marked('nulled', nulledText, facts.withPlaceholders),
+    marks.includes('repeat') && ofRows(RETURNED_ROWS),
+    facts.shape === 'documents' && hasRowsAsText(facts) && { ...ofRows(ROWS_AS_TEXT), columns: ['_id'] },
+    facts.lacksKeys === true && ofRows(LACKS_KEYS),
     facts.lostBeforeMs !== undefined &&
-      `some records were deleted from the topic before they were merged into the current-state table; ${facts.isDatabase ? 'take a new snapshot' : 'send all keys to a new topic'}`,
-    facts.isEdited === true &&
-      "another program has deleted or changed rows of the topic's table, and the current-state table still has the old rows; " +
-        'delete the folder of the current-state table, which is then built from what the topic still has',
-    former.length > 0 && formerText(former),
-    oldestMs < keyMs && oldKeysText(keyMs),
-    renames.length > 0 && renamesText(renames),
-    oldestMs < (facts.reinsert?.insert[TIMESTAMP] ?? -Infinity) && reinsertText(facts.reinsert!.insert[TIMESTAMP]!),
-    facts.isMisread === true &&
-      'the current-state table was created before the topic contained database change events; delete its folder to build it from the topic',
-    isRouted(facts) && (facts.mixesTables === true || oldest.has(0)) && MIXED_TABLES,
+      ofRows(
+        `some records were deleted from the topic before they were merged into the current-state table; ${facts.isDatabase ? 'take a new snapshot' : 'send all keys to a new topic'}`,
+        facts.lostBeforeMs,
+      ),
+    facts.isEdited === true && ofRows(EDITED, facts.editedAt),
+    former.length > 0 && formerFlaw(former),
+    oldestMs < keyMs && ofRows(oldKeysText(keyMs)),
+    alsoIn(
+      ofColumns(
+        'renamed',
+        renames.map(({ from, timestampMs }) => ({ column: from, timestampMs })),
+        () => renamesText(renames),
+      ),
+      // Later renames may have passed the column on to further names.
+      (facts.renames ?? []).reduce(
+        (names, { from, to }) => (names.includes(from) ? [...names, ...to] : names),
+        renames.map(({ from }) => from),
+      ),
+    ),
+    oldestMs < reinsertMs && ofRows(reinsertText(reinsertMs)),
+    facts.isMisread === true && ofRows(MISREAD),
+    isRouted(facts) && (facts.mixesTables === true || oldest.has(0)) && ofRows(MIXED_TABLES),
     ...sourceFlawsOf(facts, oldest),
-  ].filter(text => text !== false)
+  ].filter(flaw => flaw !== false)
 }
 
 /** Returns the columns that the topic has lost by a change of its format, and in which some row may have a value. */
@@ -95,39 +153,56 @@ export const flawsProperty = currentFlawsProperty
 export const CHANGED_FILES =
   'another program has changed the files of the current-state table, so it gets no more changes; RESTORE it, or delete its folder to build it from the topic'
 
-/** Returns the flaws of a current-state table, using only its Delta log. */
-export function storedFlawsOf({ metadata, files }: Pick<TableState, 'metadata' | 'files'>): string[] {
-  const facts = factsOf(metadata)
+type StoredTable = Pick<TableState, 'metadata' | 'files'>
+
+/** Returns the texts of the flaws that no user has accepted, using only the table's Delta log. */
+export function storedFlawsOf(table: StoredTable): string[] {
+  const facts = factsOf(table.metadata)
   if (facts === null) return []
-  const parts = files.flatMap(file => fileFactsOf(file) ?? [])
-  if (parts.length < files.length) return [CHANGED_FILES]
-  // SQL has a warning of its own for these rows, if the statement needs what they lack.
-  const hasUntyped = parts.some(({ oldestMs, values }) => values > 0 && oldestMs < (facts.untypedBeforeMs ?? -Infinity))
-  const hasBytes = facts.fillsNoColumns === true && parts.some(({ values }) => values > 0)
-  return [...tableFlawsOf(facts, parts), ...(hasUntyped ? [untypedText(facts.untypedBeforeMs!)] : []), ...(hasBytes ? [NO_COLUMNS] : [])]
+  const flaws = flawsOfFiles(facts, table.files)
+  return flaws === null ? [CHANGED_FILES] : withoutAccepted(flaws, facts).map(({ text }) => text)
 }
 
-/** Returns the metadata of a current-state table with its flaws property updated for these files. */
-export function withFlaws(metadata: Metadata, files: readonly TableFile[]): Metadata {
-  return withFlawsIn(metadata, flawsProperty, storedFlawsOf({ metadata, files }))
+/** Returns null if another program has changed the files. */
+function flawsOfFiles(facts: Facts, files: readonly TableFile[]): Flaw[] | null {
+  const parts = files.flatMap(file => fileFactsOf(file) ?? [])
+  if (parts.length < files.length) return null
+  // SQL has a check of its own for these rows, which knows whether the statement needs what they lack.
+  const hasUntyped = parts.some(({ oldestMs, values }) => values > 0 && oldestMs < (facts.untypedBeforeMs ?? -Infinity))
+  const hasBytes = facts.fillsNoColumns === true && parts.some(({ values }) => values > 0)
+  const untyped = [hasUntyped && untypedText(facts.untypedBeforeMs!), hasBytes && NO_COLUMNS].filter(text => text !== false)
+  return [...flawsOf(facts, parts), ...untyped.map(text => ofRows(text))]
 }
 
 /**
- * Returns warnings for a statement that names these columns. A dropped column is not a flaw: it stays for good, and does not affect the
- * other columns.
+ * Returns the metadata of a current-state table with its flaws property updated for these files. A flaw that is gone no longer counts as
+ * accepted. With `acceptsAll`, all present ones do.
  */
-export function droppedWarningsOf(topic: string, columns: readonly string[], schema: SourceSchema): string[] {
-  const dropped = droppedAmong(columns, schema)
-  return dropped.length === 0
-    ? []
-    : [`The database has dropped ${namesOf(dropped)}, for which current.${topic} has the last value in older rows, and NULL in newer ones.`]
+export function withFlaws(before: Metadata, files: readonly TableFile[], acceptsAll = false): Metadata {
+  const facts = factsOf(before)!
+  const present = flawsOfFiles(facts, files)?.flatMap(checksumsOf) ?? facts.accepted ?? []
+  const accepted = present.filter(checksum => acceptsAll || facts.accepted?.includes(checksum))
+  const isSame = accepted.join() === (facts.accepted ?? []).join()
+  const metadata = isSame ? before : withFacts(before, { ...facts, accepted: accepted.length === 0 ? undefined : accepted })
+  return withFlawsIn(metadata, flawsProperty, storedFlawsOf({ metadata, files }))
 }
 
-function formerText(columns: readonly string[]): string {
-  return (
+/** The advice that goes with a refusal because of flaws. */
+export function acceptAdvice(topic: string): string {
+  return `If the rows are right nevertheless, run bayou table accept ${topic}`
+}
+
+/** A column of a former type affects only its field. Those of an earlier format affect all. */
+function formerFlaw(columns: readonly string[]): Flaw {
+  const text =
     `some rows have the columns of a former type or an earlier format (${namesOf(columns)}), and NULL in those of the present one; ` +
     'resend these keys, or take a new snapshot'
-  )
+  const fields = columns.map(name => name.replace(TYPE_SUFFIX, ''))
+  return {
+    text,
+    causes: columns.map(name => `former ${name}`),
+    ...(fields.every((name, at) => name !== columns[at]) && { columns: fields }),
+  }
 }
 
 function untypedText(beforeMs: number): string {
@@ -145,16 +220,16 @@ function renamesText(renames: readonly Rename[]): string {
   )
 }
 
-function largeListsText(columns: readonly string[]): string {
+function largeListsText(names: string): string {
   return (
-    `an UPDATE came with NULL in ${namesOf(columns)}, which is also what Debezium sends for a large list that did not change, and the table has kept ` +
+    `an UPDATE came with NULL in ${names}, which is also what Debezium sends for a large list that did not change, and the table has kept ` +
     'the earlier value; set REPLICA IDENTITY FULL on the source table, and resend these rows with an incremental snapshot (docs/CDC.md)'
   )
 }
 
-function nulledText(columns: readonly string[]): string {
+function nulledText(names: string): string {
   return (
-    `rows may have lost a large value in ${namesOf(columns)}, because Debezium sends NULL for some types if an UPDATE does not change them; ` +
+    `rows may have lost a large value in ${names}, because Debezium sends NULL for some types if an UPDATE does not change them; ` +
     'set REPLICA IDENTITY FULL on the source table, set add.fields=op for flattened events, and resend these rows with an incremental snapshot (docs/CDC.md)'
   )
 }
@@ -179,7 +254,8 @@ export function compactionFlawsOf(facts: Facts): string[] {
   const byTable = Map.groupBy(tables.all, ({ id }) => tables.idOf(id))
   const hasSeveralKeySchemas = byTable.values().some(same => new Set(same.flatMap(({ keySchemas }) => keySchemas)).size > 1)
   return [
-    hasSeveralKeySchemas && 'the schema of the keys has changed, so a deleted row returns when compaction drops its tombstone',
+    (hasSeveralKeySchemas || hasAliases(facts.keyIds)) &&
+      'the schema of the keys has changed, so a deleted row returns when compaction drops its tombstone',
     sharesKeySchemas(facts) && 'the topic has several tables, and if their keys can be equal, compaction leaves only one of these rows',
   ].flatMap(text => (text === false ? [] : `${text}; bayou.current.table=true prevents that`))
 }

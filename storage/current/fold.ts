@@ -74,8 +74,9 @@ export function fold(byKey: readonly Change[][], { tables, moved, forgotten, wai
     for (const [at, change] of deletes.entries()) folded.deletes.push({ key, change, row: deleted[at]! })
     const whole = row && withLateValues(row, changes)
     const stored = changes.reduce((count, { origin }) => count + Number(origin === 'stored'), 0)
-    if (whole === null) return stored > 0 ? null : undefined
-    if (forgotten?.bringsBack(whole.change, changes) === true) return { ...whole, flaws: [...whole.flaws, 'repeat'] }
+    const isRepeat = whole && forgotten?.isRepeat(whole.change, changes, tables)
+    if (whole === null || isRepeat === 'yes') return stored > 0 ? null : undefined
+    if (isRepeat === 'maybe') return { ...whole, flaws: [...new Set([...whole.flaws, 'repeat' as const])] }
     return whole.change.origin === 'stored' && whole.carried.length === 0 && stored === 1 ? undefined : whole
   }
   for (let key = 0, at = 0; key < byKey.length; key++) {

@@ -7,6 +7,7 @@ import { hasPosition } from '../parquet/positions.ts'
 import type { Positions } from '../parquet/positions.ts'
 import type { Offset, TopicId } from '../types.ts'
 import { Backlog } from './backlog.ts'
+import { hasAliases } from './key-ids.ts'
 import type { Facts } from './table-format.ts'
 
 type Topic = { readonly id: TopicId; readonly partitions: number }
@@ -82,6 +83,8 @@ export function canBeBuiltAgain(facts: Facts, state: TableState, topic: Topic, c
   if ((config.compaction !== undefined || isCompacted) && facts.shape !== 'records') return false
   // A key that is deleted in one partition would return from another.
   if (isCompacted && topic.partitions > 1 && facts.keepsTombstones !== true) return false
+  // So would one that is deleted under another schema id.
+  if (isCompacted && hasAliases(facts.keyIds)) return false
   if (withEdits(facts, state).isEdited === true) return false
   const startOf = historyFromMs(config, 0) === -Infinity ? tableStartsOf(state, topic) : logStartOf
   return partitionsOf(topic).every(at => logStartOf(at) === 0 || startOf(at) === 0)
@@ -92,7 +95,7 @@ export function canBeBuiltAgain(facts: Facts, state: TableState, topic: Topic, c
  * have pruned history, which they are meant to outlive.
  */
 export function withEdits(facts: Facts, { editedAt }: TableState): Facts {
-  return editedAt > (facts.builtAt ?? 0) ? { ...facts, isEdited: true } : facts
+  return editedAt > (facts.builtAt ?? 0) ? { ...facts, isEdited: true, editedAt } : facts
 }
 
 function partitionsOf({ partitions }: Topic): number[] {

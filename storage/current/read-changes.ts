@@ -25,6 +25,8 @@ import { KeyForms } from './debezium/key-forms.ts'
 import { LargeLists } from './debezium/large-lists.ts'
 import type { Size } from './debezium/large-lists.ts'
 import { TABLE, TIMESTAMP, newMoment, setMoment, tableOf } from './debezium/moments.ts'
+import { hasPosition } from '../parquet/positions.ts'
+import type { Positions } from '../parquet/positions.ts'
 import { RowForms } from './debezium/row-forms.ts'
 import { RowGroupReader, spansOf } from '../parquet/row-group-reader.ts'
 import { isTombstone, offsetAt, partitionAt } from '../parquet/row-view.ts'
@@ -34,6 +36,7 @@ import { SourceTables } from './debezium/source-tables.ts'
 import { isInKeyStruct } from '../values/value-fields.ts'
 import type { BacklogStep } from './backlog.ts'
 import type { Change } from './change.ts'
+import { KEY_IDS_MAX, idOfKey, withFirstId } from './key-ids.ts'
 import type { SeenForms } from './source-schema.ts'
 import type { Facts, RowFlaw } from './table-format.ts'
 
@@ -46,6 +49,8 @@ export interface ChangeOptions extends Pick<BacklogStep, 'ranges' | 'isLast'> {
   readonly columns: readonly string[]
   /** By partition: records below this offset are already upserted, and are read again only for their new columns. */
   readonly upserted: readonly (readonly [partition: number, below: number])[]
+  /** The `Positions` of upserted records that are applied once more, because an erasure has removed the newer ones of their keys. */
+  readonly revived?: readonly (readonly [partition: number, bounds: readonly number[]])[] | undefined
   readonly nowMs: number
 }
 
@@ -64,6 +69,7 @@ export class ChangeReader {
   readonly #options: ChangeOptions
   readonly #ranges: ReadonlyMap<number, readonly [number, number, number]>
   readonly #upserted: ReadonlyMap<number, number>
+  readonly #revived: Positions
   readonly #columns: ReadonlySet<string>
   /** The list columns for which Debezium has sent its placeholder for an unchanged value. A null in them is a real null. */
   readonly #withPlaceholders: Set<string>
@@ -71,12 +77,14 @@ export class ChangeReader {
   /** For each tombstone, its moment (when and where the change was made) and the schema of its key. */
   readonly #tombstones: [moment: number[], keySchema: number][] = []
   readonly #keyForms = new KeyForms()
+  readonly #keyIds = new Set<number>()
   readonly #rowForms = new RowForms()
 
   constructor(options: ChangeOptions) {
     this.#options = options
     this.#ranges = new Map(options.ranges.map(range => [range[0], range]))
     this.#upserted = new Map(options.upserted)
+    this.#revived = new Map(options.revived)
     this.#columns = new Set(options.columns)
     this.#withPlaceholders = new Set(options.facts.withPlaceholders)
   }
@@ -97,7 +105,7 @@ export class ChangeReader {
   }
 
   seen(): SeenForms {
-    return { keys: this.#keyForms.seen(), rows: this.#rowForms.seen() }
+    return { keys: this.#keyForms.seen(), rows: this.#rowForms.seen(), keyIds: [...this.#keyIds] }
   }
 
   /**
@@ -150,9 +158,11 @@ export class ChangeReader {
       const found = events.at(row)
       this.signs.isDatabase ||= found !== undefined || hasSignOfDatabase(view, row)
       this.signs.keysHaveIds ||= key !== null && hasSchemaId(key, view, row)
+      const id = key === null || facts.isDatabase || this.#keyIds.size === KEY_IDS_MAX ? -1 : idOfKey(key)
+      if (id > 0 && facts.keyIds !== undefined && !(id in facts.keyIds)) this.#keyIds.add(id)
       const event = facts.isDatabase ? found : undefined
       const moment = setMoment(newMoment(), view, { row, partition, offset }, event)
-      const origin = offset < (this.#upserted.get(partition) ?? 0) ? 'again' : 'new'
+      const origin = offset < (this.#upserted.get(partition) ?? 0) && !hasPosition(this.#revived, partition, offset) ? 'again' : 'new'
       if (event !== undefined && origin === 'new')
         this.#source.note(event, moment, key, key === null ? 0 : keySchemaOf(key, facts.keysHaveIds), view, row)
       else if (event !== undefined && event.kind !== 'truncate') this.#source.noteTable(event.table, moment)
@@ -174,7 +184,7 @@ export class ChangeReader {
       const place = kind === 'row' ? file.index * FILE_PLACES + first + row : -1
       const [isInsert, isOfSnapshot] = [event?.isInsert === true, event?.isOfSnapshot === true]
       const change: Change = { place, moment, kind, origin, isInsert, isOfSnapshot, flaws, link, seenMs: nowMs, previous: undefined }
-      const identity = identityOf(key, facts)
+      const identity = identityOf(withFirstId(key, facts.keyIds), facts)
       const same = this.changes.get(identity)
       if (same === undefined) this.changes.set(identity, [change])
       else same.push(change)

@@ -8,17 +8,42 @@ import { IS_STREAMED, TIMESTAMP } from './debezium/moments.ts'
 import { startOf } from './debezium/snapshots.ts'
 import { SourceTables, TABLES_MAX, isBefore } from './debezium/source-tables.ts'
 import type { SourceFacts, SourceTable } from './debezium/source-tables.ts'
+import { droppedColumnsOf } from './source-schema.ts'
 import type { SourceSchema } from './source-schema.ts'
 
 /** By the id of a table, or 0 for rows that name none: the least timestamp of its current rows. */
 export type Oldest = ReadonlyMap<number, number>
 
+export interface Flaw {
+  /** Has the remedy after the last semicolon. */
+  readonly text: string
+  /** The columns whose values may be wrong. Absent if whole rows may be wrong, missing or left over. */
+  readonly columns?: readonly string[]
+  /** Identify what has happened, so that accepting a flaw does not hide a later one of its kind. */
+  readonly causes: readonly string[]
+}
+
+/** `at` tells this occurrence from others with the same text. */
+export function ofRows(text: string, at?: number): Flaw {
+  return { text, causes: [`${text} ${at}`] }
+}
+
+/** Returns false if no column is affected. `textOf` gets the quoted names. */
+export function ofColumns(
+  kind: string,
+  affected: readonly { readonly column: string; readonly timestampMs?: number }[],
+  textOf: (names: string) => string,
+): Flaw | false {
+  const columns = [...new Set(affected.map(({ column }) => column))]
+  const causes = affected.map(({ column, timestampMs }) => `${kind} ${column} ${timestampMs}`)
+  return columns.length > 0 && { text: textOf(namesOf(columns)), columns, causes }
+}
+
 const NEW_SNAPSHOT = 'send a truncate event, and take a new snapshot (docs/CDC.md)'
 export const SEND_AGAIN =
   'resend these rows with an incremental snapshot, for which the connector needs signal.data.collection (docs/CDC.md)'
 
-/** Returns the flaws as texts. Each has its remedy after the last semicolon. */
-export function sourceFlawsOf(facts: SourceFacts & SourceSchema, oldest: Oldest): string[] {
+export function sourceFlawsOf(facts: SourceFacts & SourceSchema, oldest: Oldest): Flaw[] {
   const tables = new SourceTables(facts)
   const oldestOf = (id: number | undefined): number =>
     Math.min(...(id === undefined ? oldest.values() : tables.idsOf(id).map(one => oldest.get(one) ?? Infinity)))
@@ -27,30 +52,54 @@ export function sourceFlawsOf(facts: SourceFacts & SourceSchema, oldest: Oldest)
     const startMs = startOf(snapshot, rereads)
     return oldestOf(id) < startMs && (id === tables.idOf(id) || oldest.get(id)! < startMs) ? startMs : []
   })
-  const returned = (facts.drops ?? []).filter(({ isBack, table, timestampMs }) => isBack && oldestOf(table) <= timestampMs)
+  const removed = droppedColumnsOf(facts)
+  const drops = (facts.drops ?? []).filter(({ column, table, timestampMs }) => !removed.has(column) && oldestOf(table) <= timestampMs)
+  const [returned, partial] = [drops.filter(({ isBack }) => isBack), drops.filter(({ isBack }) => !isBack)]
   const unfilled = (facts.additions ?? []).filter(({ table, timestampMs }) => oldestOf(table) < timestampMs)
   const converted = (facts.conversions ?? []).filter(({ table, timestampMs }) => oldestOf(table) < timestampMs)
   const bereft = tables.all.filter(table => (table.sharedTombstoneMs ?? -Infinity) > renewedMs(table, tables))
   const twins = twinsOf(tables, oldestOf)
   const copy = copyOf(tables, oldestOf)
   return [
-    outdated.length > 0 && olderRowsText(Math.max(...outdated)),
-    returned.length > 0 &&
-      `${columnsOf(returned)} was dropped and added again${returned.some(({ mayBeMoved }) => mayBeMoved) ? ', unless it was only moved' : ''}, ` +
-        `and older rows have the dropped values; ${SEND_AGAIN}`,
-    unfilled.length > 0 &&
-      `${columnsOf(unfilled)} was added with a default or NOT NULL, and older rows may lack the value that the database gave them; ${SEND_AGAIN}`,
-    converted.length > 0 &&
-      `${columnsOf(converted)} got another type, and older rows keep their earlier values, which are wrong if the database has changed ` +
+    outdated.length > 0 && ofRows(olderRowsText(Math.max(...outdated))),
+    ofColumns(
+      'returned',
+      returned,
+      names =>
+        `${names} was dropped and added again${returned.some(({ mayBeMoved }) => mayBeMoved) ? ', unless it was only moved' : ''}, ` +
+        `and older rows may have the dropped values, or none; ${SEND_AGAIN}`,
+    ),
+    ofColumns(
+      'dropped',
+      partial,
+      names => `only some tables of the topic have dropped ${names}, so their older rows keep its values; ${SEND_AGAIN}`,
+    ),
+    ofColumns(
+      'added',
+      unfilled,
+      names =>
+        `${names} was added with a default or NOT NULL, and older rows may lack the value that the database gave them; ${SEND_AGAIN}`,
+    ),
+    ofColumns(
+      'converted',
+      converted,
+      names =>
+        `${names} got another type, and older rows keep their earlier values, which are wrong if the database has changed ` +
         `them, as by USING or rounding, or has dropped the column and added it again; ${SEND_AGAIN}`,
+    ),
     bereft.length > 0 &&
-      `a tombstone without a delete has removed its key from ${namesOf(bereft.map(nameOf))}, of which the database may have deleted only one row; ` +
-        'set delete.tombstone.handling.mode=rewrite in ExtractNewRecordState, or use one topic per table, and take a new snapshot (docs/CDC.md)',
-    twins !== undefined && twinsText(...twins),
-    copy !== undefined && copyText(...copy),
+      ofRows(
+        `a tombstone without a delete has removed its key from ${namesOf(bereft.map(nameOf))}, of which the database may have deleted only one row; ` +
+          'set delete.tombstone.handling.mode=rewrite in ExtractNewRecordState, or use one topic per table, and take a new snapshot (docs/CDC.md)',
+        Math.max(...bereft.map(({ sharedTombstoneMs }) => sharedTombstoneMs!)),
+      ),
+    twins !== undefined && ofRows(twinsText(...twins)),
+    copy !== undefined && ofRows(copyText(...copy)),
     facts.hasMoreTables === true &&
-      `the topic has more than ${TABLES_MAX} tables, and the snapshots, renames and columns of the others are not checked; route fewer tables into it`,
-  ].filter(text => text !== false)
+      ofRows(
+        `the topic has more than ${TABLES_MAX} tables, and the snapshots, renames and columns of the others are not checked; route fewer tables into it`,
+      ),
+  ].filter(flaw => flaw !== false)
 }
 
 /** Whether the connector sends rows rather than documents, so that `after` can only be text because it has too many columns. */
@@ -129,16 +178,12 @@ function quoted(table: SourceTable): string {
   return JSON.stringify(nameOf(table))
 }
 
-function columnsOf(alterations: readonly { readonly column: string }[]): string {
-  return namesOf([...new Set(alterations.map(({ column }) => column))])
-}
-
 function twinsText(table: SourceTable, next: SourceTable): string {
   const [from, to] = [table, next].map(quoted)
   return `the messages do not tell whether ${to} is ${from} under a new name, so rows may be outdated, missing or there twice; ${NEW_SNAPSHOT}`
 }
 
-/** No message says whether a snapshot had a filter, so these rows stay, and the catalog serves them. */
+/** No message says whether a snapshot had a filter, so these rows stay. */
 function olderRowsText(snapshotMs: number): string {
   return (
     `rows are older than the snapshot of ${new Date(snapshotMs).toISOString()}, so the database has deleted them, unless it is still ` +

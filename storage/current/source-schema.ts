@@ -12,7 +12,7 @@ import { TIMESTAMP, compare, revived, tableOf } from './debezium/moments.ts'
 import type { Moment } from './debezium/moments.ts'
 import { isDocument } from './debezium/row-forms.ts'
 import type { RowFields, SeenRow } from './debezium/row-forms.ts'
-import { isRouted } from './debezium/source-tables.ts'
+import { SourceTables, isRouted } from './debezium/source-tables.ts'
 import type { SourceFacts } from './debezium/source-tables.ts'
 import { conversionDatedBack, conversionsBetween, hasNewerTypes, sinceOf } from './source-types.ts'
 import type { ColumnTypes, Conversion } from './source-types.ts'
@@ -65,7 +65,7 @@ export interface Rename {
   readonly table?: number | undefined
 }
 
-/** A column disappeared from the rows. Older rows still have its values, which are wrong once another column takes its name. */
+/** A column disappeared from the rows. If its name comes back, the events do not tell what older rows have in it. */
 export interface Drop extends Pick<Rename, 'timestampMs' | 'table'> {
   readonly column: string
   readonly isBack: boolean
@@ -88,9 +88,11 @@ type SeenForm = Omit<RowForm, 'isChanged'> & { readonly filled?: readonly string
 export interface SeenForms {
   readonly keys: readonly SeenKey[]
   readonly rows: readonly SeenRow[]
+  /** The new schema ids in keys, if the records are no changes of a database. */
+  readonly keyIds: readonly number[]
 }
 
-export type Layouts = Pick<SchemaLayouts, 'byRef'>
+export type Layouts = Pick<SchemaLayouts, 'byRef' | 'subjectsOf'>
 
 interface FollowedSchema {
   readonly schema: SourceSchema
@@ -154,10 +156,14 @@ export function earlierNamesOf(column: string, { renames = [] }: SourceSchema): 
   return names.slice(1)
 }
 
-/** Returns the `columns` that some table has dropped. */
-export function droppedAmong(columns: readonly string[], { drops = [] }: SourceSchema): string[] {
-  const names = new Set(columns.map(name => name.toLowerCase()))
-  return [...new Set(drops.flatMap(({ column, isBack }) => (!isBack && names.has(column.toLowerCase()) ? column : [])))]
+/** Returns the columns that the database has dropped from all tables of the topic. */
+export function droppedColumnsOf(facts: SourceSchema & SourceFacts): Set<string> {
+  const { row, otherRows = [], drops = [] } = facts
+  if (row === undefined || drops.length === 0) return new Set()
+  const tables = new SourceTables(facts)
+  const forms = [row, ...otherRows].filter(({ moment }) => !tables.isRouted || tables.idOf(tableOf(moment)) === tableOf(moment))
+  const present = new Set(forms.flatMap(({ columns = row.columns }) => columns))
+  return new Set(drops.flatMap(({ column, isBack }) => (isBack || present.has(column) ? [] : column)))
 }
 
 function newestKey(known: KeyForm | undefined, seen: readonly Omit<KeyForm, 'isChanged'>[]): KeyForm | undefined {
@@ -310,7 +316,7 @@ function unlessEmpty<T>(list: readonly T[]): readonly T[] | undefined {
 }
 
 /** Returns a checksum of how a key is encoded. Avro and Protobuf write INT and BIGINT alike, with or without a default. */
-function keyFormOf(layout: Layout): number {
+export function keyFormOf(layout: Layout): number {
   const encodingOf = (type: LayoutType): unknown => {
     const inline = resolved(type, layout)
     if (typeof inline === 'string') return inline.replace(/^(long|int64|int32)$/, 'int')

@@ -10,6 +10,7 @@ import { revivedTables } from './debezium/source-tables.ts'
 import type { SourceFacts } from './debezium/source-tables.ts'
 import { notesKey } from '../paths.ts'
 import type { TopicId } from '../types.ts'
+import type { KeyIds } from './key-ids.ts'
 import type { SourceSchema } from './source-schema.ts'
 
 type Txns = ReadonlyMap<string, number>
@@ -59,8 +60,13 @@ export interface Facts extends SourceFacts, SourceSchema {
   readonly lostBeforeMs?: number | undefined
   /** The version of the topic's table from which this table was built. */
   readonly builtAt?: number | undefined
-  /** Another program has deleted or changed rows of the topic's table since `builtAt`. */
+  /** Another program has deleted or changed rows of the topic's table since `builtAt`, last in the version `editedAt`. */
   readonly isEdited?: boolean | undefined
+  readonly editedAt?: number | undefined
+  /** Checksums of the `Flaw.causes` that a user has declared to be false alarms. */
+  readonly accepted?: readonly number[] | undefined
+  /** Absent if a release before 0.11.0 began the table, whose keys are then compared with their schema ids. */
+  readonly keyIds?: KeyIds | undefined
   /** The table was built by a release whose compaction keeps a tombstone while another partition has an older row of its key. */
   readonly keepsTombstones?: boolean | undefined
   /** The topic's columns were backfilled when it no longer had the records from before this time. */
@@ -132,7 +138,7 @@ export interface FileFacts {
  * - `patch`: the newest update came without its row.
  * - `kept`: the update had null for a large list, and the row has kept the list.
  * - `nulled`: the update had null for a list whose type is in doubt, and the row has the null.
- * - `repeat`: a resent old change has brought the row back.
+ * - `repeat`: a resent old change may have brought the row back.
  *
  * The others are not shown to users. `borrowed`: the value is carried over from another partition, where a later one may still arrive. Only
  * a change has the last three, which concern lists that Debezium sends as null if they are large and unchanged (`LargeLists`). `large`: a

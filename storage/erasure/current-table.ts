@@ -30,6 +30,8 @@ export interface CurrentMaintainer {
    * any.
    */
   eraseRows(order: ErasureOrder): Promise<boolean>
+  /** Gives the keys of the order's `revived` their rows again, also in a table that is turned off. Call it after `eraseRows`. */
+  revive(order: ErasureOrder): Promise<void>
   /** Runs a task between two upserts. */
   withLog<T>(task: (log: TableLog) => Promise<T>): Promise<T>
 }

@@ -32,12 +32,20 @@ export interface ErasureFacts extends ErasureName {
   readonly warnings: number
 }
 
+/** What becomes of the earlier records of a key whose newest record is erased. If they are kept, the last of them becomes its state. */
+export const earlierChoices = ['erase', 'keep'] as const
+export type Earlier = (typeof earlierChoices)[number]
+
 export interface ErasureOrder extends ErasureFacts {
   /** The cluster to which the offsets refer. */
   readonly clusterId: Uuid
   /** By partition: the table had all committed records below this offset when the records were selected. */
   readonly ends: readonly Offset[]
   readonly positions: Positions
+  /** Copies of the topic do the same. Absent if the erasure is by key, its topic has no states, or an older release ordered it. */
+  readonly earlier?: Earlier | undefined
+  /** The earlier records that stay, from which the current-state table gets the rows of their keys again. */
+  readonly revived?: Positions | undefined
   /** When the selection ended. Absent in orders of release 0.3.0 and of restores, as is `fingerprints`. */
   readonly searchedMs?: number
   /** `unneeded`: offsets are enough to find all its records. `omitted`: there would be too many fingerprints. */
@@ -142,6 +150,8 @@ export function decodeOrder(bytes: Uint8Array, key: string): ErasureOrder {
     ...(fields.has('origins') && {
       origins: new Map(fields.list('origins', one => [one.topicId('source'), decodePositions(one)] as const)),
     }),
+    ...(fields.has('earlier') && { earlier: fields.oneOf('earlier', earlierChoices) }),
+    ...(fields.has('revived') && { revived: decodePositions(fields, 'revived') }),
     ...(fields.has('link') && { link: fields.string('link') }),
     ...(fields.has('searchedMs') && { searchedMs: fields.count('searchedMs') }),
     ...(fields.has('fingerprints') && { fingerprints: fields.oneOf('fingerprints', ['written', 'unneeded', 'omitted']) }),
@@ -153,8 +163,8 @@ export function decodeOrder(bytes: Uint8Array, key: string): ErasureOrder {
   }
 }
 
-function decodePositions(fields: JsonFields): Positions {
-  return new Map(fields.list('positions', one => [one.count('partition'), one.countList('bounds')] as const))
+function decodePositions(fields: JsonFields, name = 'positions'): Positions {
+  return new Map(fields.list(name, one => [one.count('partition'), one.countList('bounds')] as const))
 }
 
 function namedIn(fields: JsonFields): Pick<ErasureOrder, 'named'> {
@@ -170,7 +180,11 @@ function decodeKeys(fields: JsonFields): ErasedKeys {
 function encodeOrder(order: ErasureOrder): Uint8Array[] {
   const listed = (positions: Positions): object[] => Array.from(positions, ([partition, bounds]) => ({ partition, bounds }))
   const origins = order.origins && Array.from(order.origins, ([source, positions]) => ({ source, positions: listed(positions) }))
-  return encodeDocument({ ...order, positions: listed(order.positions), origins }, order.searches === undefined ? FORMAT : SEARCH_FORMAT)
+  const revived = order.revived === undefined || order.revived.size === 0 ? undefined : listed(order.revived)
+  return encodeDocument(
+    { ...order, positions: listed(order.positions), revived, origins },
+    order.searches === undefined ? FORMAT : SEARCH_FORMAT,
+  )
 }
 
 function decodeSearch(fields: JsonFields): FingerprintSearch {

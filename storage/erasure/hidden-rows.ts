@@ -5,6 +5,8 @@
 import { ChangeEvents } from '../current/debezium/change-events.ts'
 import type { EnvelopePath } from '../current/debezium/change-events.ts'
 import { hasSchemaId, hasSignOfDatabase, identityOf, keyAt } from '../current/debezium/database-keys.ts'
+import { withFirstId } from '../current/key-ids.ts'
+import type { KeyIds } from '../current/key-ids.ts'
 import type { RangeReader } from '../parquet/byte-source.ts'
 import { everyRow, openFile } from '../parquet/ordered-rows.ts'
 import { hasPosition, positionsOf } from '../parquet/positions.ts'
@@ -20,12 +22,13 @@ interface Search {
   readonly positions: Positions
   /** The partition of all rows, if the file has no partition column. */
   readonly partition: number | null
+  readonly keyIds?: KeyIds | undefined
 }
 
 export interface ListOptions extends Search {
   readonly envelopes: readonly EnvelopePath[]
-  /** Whether records that delete nothing are listed too. */
-  readonly withWrites: boolean
+  /** Which records that delete nothing are listed too. `changes`: those of a database. */
+  readonly writes: 'none' | 'changes' | 'all'
   /** The list has at most `limit` records, after the first `skip`. */
   readonly skip: number
   readonly limit: number
@@ -38,12 +41,13 @@ export interface HiddenOptions extends Search {
 }
 
 export interface HiddenInFile {
-  /** The rows that stay before a listed record of their key and partition. */
+  /** The rows that stay before a listed record of their key. */
   readonly older: Positions
-  /** The listed tombstones, and the listed delete events of a database, whose key has an older row that stays. */
+  /** The listed tombstones, delete events of a database, and other records whose key has an older row that stays. */
   readonly tombstones: Positions
   readonly events: Positions
-  /** The listed delete events after which a record of their key and partition stays. */
+  readonly writes: Positions
+  /** The listed records after which a record of their key stays; for a delete, in its partition. */
   readonly followed: Positions
 }
 
@@ -53,16 +57,18 @@ type Kind = 'tombstone' | 'event' | 'write'
 /** One key in one partition: its last listed record, and the bounds of its rows that stay. */
 class History {
   lastListed = -1
+  listedMs = -Infinity
   first = Infinity
   last = -1
   oldestMs = Infinity
+  newestMs = -Infinity
 }
 
 const columns = new Set(['partition', 'offset', 'timestamp', 'key'] as const)
 
 /** Throws ParquetFormatError, UnsupportedColumnError, and the errors of the reader. */
 export async function listErased(reader: RangeReader, options: ListOptions): Promise<{ readonly list: string; readonly count: number }> {
-  const { positions, envelopes, withWrites, skip, limit } = options
+  const { positions, envelopes, writes, keyIds, skip, limit } = options
   const listed: Listed[] = []
   let seen = 0
   let last: { readonly view: RowView; readonly events: ChangeEvents } | undefined
@@ -76,9 +82,9 @@ export async function listErased(reader: RangeReader, options: ListOptions): Pro
     const isDatabase = envelopes.length > 0 || event !== undefined || hasSignOfDatabase(view, row)
     const isDelete = event === undefined ? isDatabase && last.events.hasNullPayload(row) : event.kind === 'delete'
     const kind = isTombstone(view, row) ? 'tombstone' : isDelete ? 'event' : 'write'
-    if ((kind === 'write' && !withWrites) || seen++ < skip) return
+    if ((kind === 'write' && writes !== 'all' && !(writes === 'changes' && isDatabase)) || seen++ < skip) return
     const rule = nameOfRule({ isDatabase, keysHaveIds: hasSchemaId(key, view, row) })
-    listed.push([rule, identityOf(key, keyRules[rule]), partition, offset, timestampMsAt(view, row), kind])
+    listed.push([rule, identityOf(withFirstId(key, keyIds), keyRules[rule]), partition, offset, timestampMsAt(view, row), kind])
   })
   return { list: JSON.stringify(listed), count: listed.length }
 }
@@ -86,7 +92,7 @@ export async function listErased(reader: RangeReader, options: ListOptions): Pro
 /** As in the current state, offsets order a partition, and timestamps order the records of different ones. Throws as `listErased`. */
 export async function findHidden(
   reader: RangeReader,
-  { lists, positions, withOlder, partition: ofFile }: HiddenOptions,
+  { lists, positions, withOlder, keyIds, partition: ofFile }: HiddenOptions,
 ): Promise<HiddenInFile> {
   const listed = lists.flatMap(list => JSON.parse(list) as Listed[])
   const rules = new Set(listed.map(([rule]) => rule))
@@ -96,9 +102,10 @@ export async function findHidden(
     if (partitions?.has(partition) === false) partitions.set(partition, new History())
     return partitions?.get(partition)
   }
-  for (const [rule, identity, partition, offset] of listed) {
+  for (const [rule, identity, partition, offset, timeMs] of listed) {
     const history = historyOf(rule, identity, partition)!
     history.lastListed = Math.max(history.lastListed, offset)
+    history.listedMs = Math.max(history.listedMs, timeMs)
   }
   const older: Run[] = []
   await everyRow(await openFile(reader), columns, (view, row) => {
@@ -107,25 +114,35 @@ export async function findHidden(
     const key = keyAt(view, row)
     if (key === null || partition === null || offset === null || hasPosition(positions, partition, offset)) return
     for (const rule of rules) {
-      const history = historyOf(rule, identityOf(key, keyRules[rule]), partition)
+      const identity = identityOf(withFirstId(key, keyIds), keyRules[rule])
+      const history = historyOf(rule, identity, partition)
       if (history === undefined) continue
+      const timeMs = timestampMsAt(view, row)
       history.first = Math.min(history.first, offset)
       history.last = Math.max(history.last, offset)
-      history.oldestMs = Math.min(history.oldestMs, timestampMsAt(view, row))
-      if (withOlder && offset < history.lastListed) older.push({ partition, first: offset, last: offset })
+      history.oldestMs = Math.min(history.oldestMs, timeMs)
+      history.newestMs = Math.max(history.newestMs, timeMs)
+      const precedes = (other: History): boolean => (other === history ? offset < other.lastListed : timeMs <= other.listedMs)
+      if (withOlder && keys.get(`${rule} ${identity}`)!.values().some(precedes)) older.push({ partition, first: offset, last: offset })
     }
   })
   const hides = ([rule, identity, partition, offset, timeMs]: Listed): boolean =>
     Array.from(keys.get(`${rule} ${identity}`)!).some(([other, { first, oldestMs }]) =>
       other === partition ? first < offset : oldestMs <= timeMs,
     )
-  const isFollowed = ([rule, identity, partition, offset]: Listed): boolean => historyOf(rule, identity, partition)!.last > offset
-  const those = (kind: Kind, test: (one: Listed) => boolean): Positions =>
-    positionsOf(listed.filter(one => one[5] === kind && test(one)).map(([, , partition, first]) => ({ partition, first, last: first })))
+  const isFollowed = ([rule, identity, partition, offset, timeMs, kind]: Listed): boolean =>
+    Array.from(keys.get(`${rule} ${identity}`)!).some(([other, { last, newestMs }]) =>
+      other === partition ? last > offset : kind === 'write' && newestMs > timeMs,
+    )
+  const those = (kind: Kind | null, test: (one: Listed) => boolean): Positions =>
+    positionsOf(
+      listed.filter(one => one[5] === (kind ?? one[5]) && test(one)).map(([, , partition, first]) => ({ partition, first, last: first })),
+    )
   return {
     older: positionsOf(older),
     tombstones: those('tombstone', hides),
     events: those('event', hides),
-    followed: those('event', isFollowed),
+    writes: those('write', hides),
+    followed: those(null, isFollowed),
   }
 }

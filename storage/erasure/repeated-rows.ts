@@ -13,7 +13,7 @@ import { nameOfRule } from './keyed-hashes.ts'
 import { countOf, intersection, positionsBetween, positionsOf, runsOf, union } from '../parquet/positions.ts'
 import type { Positions, Run } from '../parquet/positions.ts'
 import type { CurrentMaintainer } from './current-table.ts'
-import { rowsBefore, sparedGaps, sparingDeletes } from './deletes.ts'
+import { rowsBefore, settleKeys, sparedGaps } from './deletes.ts'
 import type { ErasureOrder, FingerprintSearch } from './documents.ts'
 import { readFingerprints } from './fingerprints.ts'
 import type { Fingerprints } from './fingerprints.ts'
@@ -73,9 +73,10 @@ export async function searchRepeated(
   if (unplaced > 0)
     gaps.push(`Erased rows that another program has appended, and that get no offsets: ${unplaced}. Delete them with that program.`)
   // The source of a mirror has erased all records of these keys that it still had.
-  if (order.condition === 'key') found.push(await rowsBefore('records', state, order.positions, deps))
-  const { positions, spared } = await sparingDeletes(state, union(found), deps)
-  return { ...order, positions, records: countOf(positions), gaps: [...gaps, ...sparedGaps(spared)] }
+  if (order.condition === 'key') found.push(await rowsBefore(state, order.positions, deps))
+  const hasCurrentTable = (await current?.withLog(log => log.read())) != null
+  const { positions, spared, revived } = await settleKeys(state, union(found), { earlier: order.earlier, hasCurrentTable }, deps)
+  return { ...order, positions, revived, records: countOf(positions), gaps: [...gaps, ...sparedGaps(spared)] }
 }
 
 /** Returns the offsets assigned to the backup's appended rows. Rows appended from `version` on are new, and are left out. */

@@ -77,13 +77,19 @@ export interface ErasedShard extends RemovalShard {
   forgetRows(): void
 }
 
+interface Known {
+  readonly order: ErasureOrder
+  readonly removal: RowRemoval
+  isRevived?: true
+}
+
 /** Most erasures whose order and progress the shard keeps in memory. */
 const REMEMBERED_MAX = 16
 
 export class ShardErasures {
   readonly #shard: ErasedShard
   readonly #deps: MaintenanceDependencies
-  readonly #known = new Map<Uuid, { readonly order: ErasureOrder; readonly removal: RowRemoval }>()
+  readonly #known = new Map<Uuid, Known>()
 
   constructor(shard: ErasedShard, deps: MaintenanceDependencies) {
     this.#shard = shard
@@ -101,9 +107,14 @@ export class ShardErasures {
         return ends.map(({ log, end }) => [log.partition, end, log.unflushedBytes === 0 ? log.highWatermark : log.flushedOffset] as const)
       },
       eraseRows: discreet(async ({ id }) => {
-        const { order, removal } = await this.#erasure(id)
+        const known = await this.#erasure(id)
+        const { order, removal } = known
         const rows = await removal.advance()
-        return rows === 'clean' && (await shard.currentMaintainer?.eraseRows(order)) === true ? 'found' : rows
+        if (rows !== 'clean') return rows
+        if ((await shard.currentMaintainer?.eraseRows(order)) === true) return 'found'
+        if (known.isRevived !== true) await shard.currentMaintainer?.revive(order)
+        known.isRevived = true
+        return 'clean'
       }),
       markErased: async () => {
         await shard.ensureTable()
@@ -124,7 +135,7 @@ export class ShardErasures {
     }
   }
 
-  async #erasure(id: Uuid): Promise<{ readonly order: ErasureOrder; readonly removal: RowRemoval }> {
+  async #erasure(id: Uuid): Promise<Known> {
     await this.#shard.ensureTable()
     let known = this.#known.get(id)
     if (known === undefined) {

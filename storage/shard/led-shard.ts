@@ -13,6 +13,7 @@ import type { TableConfig } from '../delta/schema.ts'
 import type { SnapshotView } from '../delta/snapshot.ts'
 import { DeltaTable } from '../delta/table.ts'
 import type { CurrentMaintainer } from '../erasure/current-table.ts'
+import { currentHandlers } from '../current/accept.ts'
 import { ShardErasures } from '../erasure/shard-erasures.ts'
 import { CommittedFiles } from '../flush/committed-files.ts'
 import type { CommittedFile } from '../flush/committed-files.ts'
@@ -378,8 +379,9 @@ export class LedShard implements OwningShard, RetainedShard {
     }
     const retypeForRead = (): Promise<TablePlace> => this.#backfillForRead()
     const erasures = (this.#erasures ??= new ShardErasures(this, this.#services.maintenance)).handlers
+    const current = currentHandlers(() => this.currentMaintainer, this.#services.env, this.scope.signal)
     const flushes = { ...this.flushes.flusher.handlers, flushAlong: () => this.flushes.flushAlong() }
-    return { ...flushes, ...this.appended.handlers, ...tableHandlers(this), ...erasures, flushForRead, retypeForRead }
+    return { ...flushes, ...this.appended.handlers, ...tableHandlers(this), ...erasures, ...current, flushForRead, retypeForRead }
   }
 
   /**

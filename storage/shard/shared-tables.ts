@@ -6,6 +6,7 @@
 import type { AppendedCalls } from '../appended/types.ts'
 import type { Remains } from '../delta/lost-log.ts'
 import type { LogPosition, ShardRemains } from '../delta/shard-remains.ts'
+import type { CurrentCalls } from '../current/accept.ts'
 import type { ErasureCalls } from '../erasure/shard-erasures.ts'
 import type { JointCalls } from '../flush/joint-commits.ts'
 import type { ReadCalls } from '../flush/read-flushes.ts'
@@ -22,7 +23,7 @@ export interface TableCalls {
   addRemains(args: { readonly taken: Remains | null }): Remains
 }
 
-export type ShardCalls = RoundCalls & JointCalls & AppendedCalls & TableCalls & ReadCalls & ErasureCalls
+export type ShardCalls = RoundCalls & JointCalls & AppendedCalls & TableCalls & ReadCalls & ErasureCalls & CurrentCalls
 
 export function tableHandlers(shard: RepairedShard): Handlers<TableCalls> {
   return {

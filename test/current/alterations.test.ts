@@ -103,7 +103,10 @@ async function altered(format: string, connector: string, ...upserts: Upsert[]):
     const { schema } = await topic.env.run(followSchema(read, reader.seen(), topic.layouts))
     facts = withNumbers(JSON.parse(JSON.stringify({ ...read, ...schema })) as Facts)
   }
-  return oldestMs => sourceFlawsOf(facts, new Map([[0, oldestMs]])).join()
+  return oldestMs =>
+    sourceFlawsOf(facts, new Map([[0, oldestMs]]))
+      .map(({ text }) => text)
+      .join()
 }
 
 for (const format of ['JSON', 'Avro'])

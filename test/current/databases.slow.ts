@@ -11,7 +11,7 @@ import {
   client,
   cluster,
   expectRows,
-  expectWarning,
+  expectRefusal,
   kept,
   leader,
   upserted,
@@ -93,11 +93,11 @@ async function play(name: string, ...steps: ReturnType<typeof change>[][]): Prom
 
 const inPostgres = (op: string, after: Parameters<typeof change>[3], table = 't') => change('postgresql', table, op, after)
 
-test('a column that is dropped and added again is warned of until its older rows are sent again', async () => {
+test('a column that is dropped and added again is refused until its older rows are sent again', async () => {
   const warning = /"state" was dropped and added again/
   const first = [inPostgres('c', { id: 1, state: 'old' }), inPostgres('c', { id: 2 })]
   assert.match(await play('returned', first, [inPostgres('c', { id: 3, state: 'new' })]), warning)
-  await expectWarning('returned', warning)
+  await expectRefusal('returned', warning)
   assert.match((await upserted('returned')).metadata.configuration[flawsProperty]!, warning)
   await client.produce(
     'returned',
@@ -114,7 +114,7 @@ test('the order of columns shows a drop in PostgreSQL, and hides no rename in My
     { id: 2, n: 2, title: 'b' },
   ].map(row => change('mysql', 't', 'c', row))
   assert.match(await play('moved', rows), /"title" took the place of "name"/)
-  await expectWarning('moved', /"title" took the place of "name"/)
+  await expectRefusal('moved', /"title" took the place of "name"/)
 })
 
 test('shards may be altered one after the other', async () => {
@@ -129,7 +129,7 @@ test('a null in place of a large list keeps the list, with a warning until the n
   const first = [inPostgres('c', { id: 1, vector: list(400) }), inPostgres('c', { id: 2, vector: list(3) })]
   const nulls = () => [1, 2].map(id => inPostgres('u', { id, vector: null }))
   assert.match(await play('vectors', first, nulls(), nulls()), warning)
-  await expectWarning('vectors', warning)
+  await expectRefusal('vectors', warning)
   assert.deepEqual((await sql('SELECT len(vector) FROM current.vectors ORDER BY id')).rows, [[400], [null]])
   await client.produce('vectors', 0, [inPostgres('r', { id: 1, vector: null })])
   await expectRows('vectors', 'count(vector)', [[0]])

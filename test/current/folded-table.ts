@@ -32,7 +32,7 @@ export class Table {
       tables: { [tableOf(moment)]: moment[TIMESTAMP]! },
     }))
     const records = rows.map(({ place }) => this.#files[Math.floor(place / FILE_PLACES)]![place % FILE_PLACES]!)
-    return { rows: rowsIn(records), warnings: tableFlawsOf(this.#facts, parts) }
+    return { rows: rowsIn(records), warnings: tableFlawsOf(this.#facts, parts).map(({ text }) => text) }
   }
 
   async upsert(sent: readonly Sent[]): Promise<void> {

@@ -20,7 +20,7 @@ function topicIn(run: Run) {
   const change = async (...request: Parameters<typeof call>) => call(...request).then(() => run.sleep(70_000))
   /** The rows and warnings of SQL, and the flaws of the table. */
   const read = async (columns: string) => {
-    const { rows, warnings } = await call('POST', '/sql', { sql: `SELECT ${columns} FROM current.t ORDER BY ALL` })
+    const { rows, warnings } = await call('POST', '/sql', { sql: `SELECT ${columns} FROM current.t ORDER BY ALL`, allowIncomplete: true })
     const { currentFlaws = [] } = await cluster.get<{ currentFlaws?: string[] }>('/topics/t/table')
     return { rows, warnings: warnings.join(), flaws: currentFlaws.join() }
   }

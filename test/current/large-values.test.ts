@@ -130,7 +130,9 @@ async function warningsAfter(form: 'envelopes' | 'flattened', items: object, ...
   const facts = reader.finish()
   const { rows } = fold([...reader.changes.values()], { tables: new SourceTables(facts), moved: [], waitsSinceMs: Infinity })
   const parts = rows.map(own => ({ flaws: own![0]!.flaws, oldestMs: 1 }))
-  return tableFlawsOf(facts, parts).join()
+  return tableFlawsOf(facts, parts)
+    .map(({ text }) => text)
+    .join()
 }
 
 const LOST = /may have lost a large value in "v".*REPLICA IDENTITY FULL/

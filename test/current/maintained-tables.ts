@@ -24,12 +24,23 @@ export const LEFT_OUT = '__debezium_unavailable_value'
 export const kept = { 'bayou.value.format': 'auto', 'bayou.current.table': 'true' }
 export const { clock } = leader!.engine.env
 
+export async function post<Body>(path: string, body: object): Promise<Body & { status: number; error: string }> {
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+  const response = await fetch(`http://127.0.0.1:${other!.addresses.http!.port}/api/v1${path}`, init)
+  return { ...((await response.json()) as Body & { error: string }), status: response.status }
+}
+
+/** Why SQL would refuse the statement is among the warnings. */
 export async function sql(text: string): Promise<{ rows: unknown[][]; warnings: string[] }> {
-  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ sql: text }) }
-  const response = await fetch(`http://127.0.0.1:${other!.addresses.http!.port}/api/v1/sql`, init)
-  const answer = (await response.json()) as { rows: unknown[][]; warnings: string[] }
-  assert.equal(response.status, 200, JSON.stringify(answer))
+  const answer = await post<{ rows: unknown[][]; warnings: string[] }>('/sql', { sql: text, allowIncomplete: true })
+  assert.equal(answer.status, 200, JSON.stringify(answer))
   return { rows: answer.rows, warnings: answer.warnings }
+}
+
+export async function refusalOf(text: string): Promise<string> {
+  const answer = await post('/sql', { sql: text })
+  assert.equal(answer.status, 422, JSON.stringify(answer))
+  return answer.error
 }
 
 /** Resolves with the table when it has all that is flushed. */
@@ -52,11 +63,11 @@ export async function expectRows(name: string, columns: string, rows: unknown[][
 }
 
 /** Asks before and after the upsert. */
-export async function expectWarning(name: string, warning: RegExp): Promise<void> {
-  const ask = async () => (await sql(`FROM current.${name}`)).warnings.join()
-  assert.match(await ask(), warning)
+export async function expectRefusal(name: string, flaw: RegExp): Promise<void> {
+  const ask = () => refusalOf(`FROM current.${name}`)
+  assert.match(await ask(), flaw)
   await upserted(name)
-  assert.match(await ask(), warning)
+  assert.match(await ask(), flaw)
 }
 
 export async function produceAndUpsert(name: string, records: RecordToEncode[], partition = 0): Promise<void> {

@@ -41,7 +41,9 @@ async function warningsAfter(...steps: (readonly [table: string, ids: readonly n
     await reader.read(rangeReaderOf(topic.files.at(-1)!), 0, 0)
     facts = withNumbers(JSON.parse(JSON.stringify(reader.finish())) as Facts)
   }
-  return sourceFlawsOf(facts, new Map(facts.tables!.map(({ id }) => [id, 1]))).join()
+  return sourceFlawsOf(facts, new Map(facts.tables!.map(({ id }) => [id, 1])))
+    .map(({ text }) => text)
+    .join()
 }
 
 test('a parent shows in later upserts, and a table with equal keys and other values is none', async () => {

@@ -1,4 +1,4 @@
-/** What happens to a source without a message that says so. The current state must stay right, or SQL must warn. */
+/** What happens to a source without a message that says so. The current state must stay right, or SQL must refuse. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32 } from 'node:zlib'
@@ -8,8 +8,8 @@ import { alterTopic } from '../api/support.ts'
 import { withId } from '../schemas/messages.ts'
 import { RestClient } from '../schemas/support.ts'
 import { patiently } from '../support/broker.ts'
-import { LEFT_OUT, change, client, cluster, expectRows, expectWarning, kept, leader, upserted, other } from './maintained-tables.ts'
-import { produceAndUpsert, sql } from './maintained-tables.ts'
+import { LEFT_OUT, change, client, cluster, expectRows, expectRefusal, kept, leader, upserted, other } from './maintained-tables.ts'
+import { post, produceAndUpsert, refusalOf, sql } from './maintained-tables.ts'
 import { record } from './support.ts'
 
 const unkept = { 'bayou.value.format': 'auto', 'retention.ms': '-1' }
@@ -58,7 +58,7 @@ async function avroChange(
   }
 }
 
-test('a renamed column is warned of until no row has a value under its old name', async () => {
+test('a renamed column is refused until no row has a value under its old name', async () => {
   const envelope = (lsn: number, after: Row) => ({ after, source: { connector: 'postgresql', lsn }, op: 'u' })
   const formats = {
     json: async (lsn: number, row: Row) => record(`${row['id']}`, envelope(lsn, row), startMs + lsn),
@@ -72,7 +72,7 @@ test('a renamed column is warned of until no row has a value under its old name'
     const before = [await recordOf(1, { id: 1, name: 'a', n: 1 }), await recordOf(2, { id: 2, name: null, n: 2 })]
     await (format === 'json' ? client.produce(name, 0, before) : produceAndUpsert(name, before))
     await client.produce(name, 1, [await recordOf(3, { id: 3, title: 'c', n: 3 })])
-    await expectWarning(name, warning)
+    await expectRefusal(name, warning)
     await client.produce(name, 0, [await recordOf(4, { id: 1, title: 'a', n: 1 })])
     await expectRows(name, 'title', [['a'], ['c'], [null]])
   }
@@ -83,7 +83,7 @@ test('a renamed column is warned of until no row has a value under its old name'
   assert.equal(await warningsOf('renamed_unkept'), '')
 })
 
-test('a column that gets another type is warned of until its older rows are sent again', async () => {
+test('a column that gets another type is refused until its older rows are sent again', async () => {
   const warning = /"state" got another type.*USING/
   const changes = [
     await avroChange('converted', 'c', 1, { id: 1, state: 7 }),
@@ -92,7 +92,7 @@ test('a column that gets another type is warned of until its older rows are sent
   await cluster.createTopic('converted', leader!, 1, kept)
   await produceAndUpsert('converted', [changes[0]!])
   await client.produce('converted', 0, [changes[1]!])
-  await expectWarning('converted', warning)
+  await expectRefusal('converted', warning)
   await cluster.createTopic('converted_unkept', leader!, 1, unkept)
   await client.produce('converted_unkept', 0, changes)
   assert.match(await warningsOf('converted_unkept'), warning)
@@ -107,9 +107,9 @@ test('a large value that is left out after its column was renamed stays under th
   await cluster.createTopic('large', leader!, 1, kept)
   await produceAndUpsert('large', [at('c', 1, 1, { body: 'large' })])
   await client.produce('large', 0, [at('u', 2, 1, { body: LEFT_OUT }), at('u', 3, 1, { text: LEFT_OUT })])
-  await expectWarning('large', /"text" took the place of "body"/)
+  await expectRefusal('large', /"text" took the place of "body"/)
   await client.produce('large', 0, [at('u', 4, 1, { text: LEFT_OUT })])
-  await expectWarning('large', /"text" took the place of "body"/)
+  await expectRefusal('large', /"text" took the place of "body"/)
   assert.deepEqual((await sql('SELECT body, text FROM current.large')).rows, [['large', null]])
   await client.produce('large', 0, [at('r', 5, 1, { text: 'large' })])
   await expectRows('large', 'body, text', [[null, 'large']])
@@ -129,7 +129,7 @@ test('columns that are dropped and added are no rename, also if old changes come
   await expectRows('altered', 'b', [[1], [2], [3], [4]])
 })
 
-test('a statement that names a dropped column is warned, and a column with a default is a flaw of older rows', async () => {
+test('a dropped column is gone, and a column with a default is a flaw of older rows', async () => {
   const fieldsOf = (row: Row) => Object.keys(row).map(field => ({ field, type: 'int64', optional: field !== 'rank' }))
   const source = { field: 'source', type: 'struct', fields: [{ field: 'connector', type: 'string' }] }
   const update = (lsn: number, after: Row) => {
@@ -142,20 +142,20 @@ test('a statement that names a dropped column is warned, and a column with a def
   for (const [name, configs] of Object.entries({ migrated: kept, migrated_unkept: unkept })) {
     await cluster.createTopic(name, leader!, 1, configs)
     await client.produce(name, 0, [update(1, { id: 1, old: 1, n: 1 }), update(2, { id: 2, n: 2, rank: 0 })])
-    const { warnings } = await sql(`SELECT sum(OLD) FROM current.${name}`)
-    assert.match(warnings.join(), /The database has dropped "old"/)
-    assert.match(warnings.join(), /"rank" was added with a default or NOT NULL/)
+    assert.equal((await post('/sql', { sql: `SELECT sum(OLD) FROM current.${name}` })).status, 400)
+    assert.match(await refusalOf(`SELECT sum(rank) FROM current.${name}`), /"rank" was added with a default or NOT NULL/)
+    assert.deepEqual(await sql(`SELECT * EXCLUDE (rank) FROM current.${name} WHERE id = 1`), { rows: [[1, 1]], warnings: [] })
   }
-  await expectWarning('migrated', /"rank" was added with a default/)
+  await expectRefusal('migrated', /"rank" was added with a default/)
   await client.produce('migrated', 0, [update(3, { id: 1, n: 1, rank: 0 })])
   await expectRows('migrated', 'rank', [[0], [0]])
 })
 
-test('a row that a repeated change brings back after its delete is forgotten is warned of until that is repeated too', async () => {
+test('a repeated change brings back no row whose delete is forgotten, or the table is refused until that is repeated too', async () => {
   // With one timestamp, the large batches have the same size however long a busy machine takes to make them.
   const nowMs = Date.now()
-  const sent = (op: string, lsn: number, id: number) =>
-    record(`${id}`, { after: op === 'd' ? null : { id }, source: { connector: 'postgresql', lsn, ts_ms: 10_000 * lsn }, op }, nowMs)
+  const sent = (op: string, lsn: number, id: number, ms = 10_000 * lsn) =>
+    record(`${id}`, { after: op === 'd' ? null : { id }, source: { connector: 'postgresql', lsn, ts_ms: ms }, op }, nowMs)
   await cluster.createTopic('forgetful', leader!, 1, kept)
   const [inserts, deletion] = [[sent('c', 1, 1), sent('c', 2, 2)], sent('d', 3, 1)]
   await client.produce('forgetful', 0, [...inserts, deletion])
@@ -167,9 +167,63 @@ test('a row that a repeated change brings back after its delete is forgotten is 
     )
   await produceAndUpsert('forgetful', [sent('c', 30_000, 3)])
   await client.produce('forgetful', 0, inserts)
-  await expectWarning('forgetful', /rows that were deleted are back/)
+  await expectRows('forgetful', 'id', [[2], [3]])
+  // A transaction that commits just after the delete looks the same.
+  await client.produce('forgetful', 0, [sent('c', 2, 1, 29_500)])
+  await expectRefusal('forgetful', /rows that were deleted may be back/)
   await client.produce('forgetful', 0, [deletion])
   await expectRows('forgetful', 'id', [[2], [3]])
+})
+
+test('a dropped column leaves the table and its files, and does not come back with a repeated change', async () => {
+  await cluster.createTopic('dropped', leader!, 1, kept)
+  const inserts = [at('c', 1, 1, { secret: 'a', n: 1 }), at('c', 2, 2, { secret: 'b', n: 2 })]
+  await produceAndUpsert('dropped', inserts)
+  await client.produce('dropped', 0, [at('c', 3, 3, { n: 3 })])
+  const rows = [1, 2, 3].map(id => [id, id])
+  await expectRows('dropped', '*', rows)
+  await client.produce('dropped', 0, inserts)
+  await expectRows('dropped', '*', rows)
+  const table = await upserted('dropped')
+  assert.doesNotMatch(table.metadata.schemaString, /secret/)
+  for (const { path } of table.allFiles()) assert.ok(!Buffer.from((await cluster.store.get(`current/dropped/${path}`))!).includes('secret'))
+})
+
+test('a flaw refuses the statements that read it and the catalog, until it is accepted, and a later one does so again', async () => {
+  const catalog = () => fetch(`http://127.0.0.1:${other!.addresses.http!.port}/iceberg/v1/namespaces/current/tables/alarm`)
+  await cluster.createTopic('alarm', leader!, 1, kept)
+  await produceAndUpsert('alarm', [at('c', 1, 1, { n: 1, a: 'x' })])
+  await client.produce('alarm', 0, [at('c', 2, 2, { n: 2, b: 'y' })])
+  for (const list of ['B', 'a', 'alarm', 'COLUMNS(*)'])
+    assert.match(await refusalOf(`SELECT ${list} FROM current.alarm`), /"b" took the place of "a"[^]*bayou table accept alarm/)
+  assert.deepEqual(await sql('SELECT count(*), max(n) FROM current.alarm'), { rows: [[2, 2]], warnings: [] })
+  assert.match(await (await catalog()).text(), /"error".*took the place of.*bayou table accept alarm/)
+  assert.match((await post<{ accepted: string[] }>('/topics/alarm/table/accept', {})).accepted.join(), /^"b" took the place of "a"/)
+  await client.produce('alarm', 0, [at('c', 3, 3, { n: 3, b: 'z' })])
+  await expectRows('alarm', 'b', [['y'], ['z'], [null]])
+  assert.equal((await catalog()).status, 200)
+  await client.produce('alarm', 0, [at('c', 4, 4, { m: 4, b: 'z' })])
+  await expectRefusal('alarm', /"m" took the place of/)
+})
+
+test("one key with two schema ids is one row, if both are of the topic's key subject", async () => {
+  const keyed = async (subject: string, doc: string, id: number, n: number | null) => {
+    const schema = JSON.stringify({ type: 'record', name: 'Key', fields: [{ name: 'id', type: 'int', doc }] })
+    return {
+      ...record(null, n === null ? null : { n }),
+      key: withId((await registry.register(`${subject}-key`, schema)).id, Buffer.of(2 * id)),
+    }
+  }
+  for (const [name, configs] of Object.entries({ two_ids: kept, two_ids_unkept: unkept })) {
+    await cluster.createTopic(name, leader!, 1, configs)
+    await client.produce(name, 0, [await keyed(name, 'old', 1, 1), await keyed(name, 'old', 2, 2)])
+    if (configs === kept) await expectRows(name, 'n', [[1], [2]])
+    await client.produce(name, 0, [await keyed(name, 'new', 1, 3), await keyed(name, 'new', 2, null), await keyed('another', '', 1, 4)])
+    assert.deepEqual(await sql(`SELECT n FROM current.${name} ORDER BY n`), { rows: [[3], [4]], warnings: [] })
+  }
+  await expectRows('two_ids', 'n', [[3], [4]])
+  const keys = [{ base64: (await keyed('two_ids', 'new', 1, 0)).key.toString('base64') }]
+  assert.equal((await post<{ records: number }>('/topics/two_ids/erasures/preview', { keys })).records, 2)
 })
 
 test('an insert of a key that has a row shows a skipped truncate', async () => {
@@ -179,13 +233,13 @@ test('an insert of a key that has a row shows a skipped truncate', async () => {
   await client.produce('reloaded', 0, [insert(2, 2), at('d', 4, 1, null), insert(5, 1)])
   await expectRows('reloaded', 'n', [[2], [3], [5]])
   await client.produce('reloaded', 0, [insert(10, 1), insert(11, 2)])
-  await expectWarning('reloaded', /TRUNCATE or DELETE was skipped.*skipped\.operations=none/)
+  await expectRefusal('reloaded', /TRUNCATE or DELETE was skipped.*skipped\.operations=none/)
   // It was only late.
   await client.produce('reloaded', 1, [at('t', 9, null, null)])
   await expectRows('reloaded', 'n', [[10], [11]])
 })
 
-test('keys in Avro need no format: a wider one is the same, and another one is warned of', async () => {
+test('keys in Avro need no format: a wider one is the same, and another one is refused', async () => {
   // With its id, such a key has the eight bytes of a number.
   const id = 10_000
   for (const [name, configs] of Object.entries({ avro_keys: kept, avro_keys_unkept: unkept })) {
@@ -198,10 +252,10 @@ test('keys in Avro need no format: a wider one is the same, and another one is w
     await client.produce(name, 0, [await update(3, { number: 'long' })])
     assert.match(await warningsOf(name), /the columns or types of the key changed/)
   }
-  await expectWarning('avro_keys', /the columns or types of the key changed/)
+  await expectRefusal('avro_keys', /the columns or types of the key changed/)
 })
 
-test('another key in Avro is warned of also if the schema of the values was renamed', async () => {
+test('another key in Avro is refused also if the schema of the values was renamed', async () => {
   await cluster.createTopic('avro_renamed', leader!, 1, unkept)
   const update = (lsn: number, key: Record<string, string>) => avroChange('t', 'u', lsn, { id: 1, n: lsn }, key, ['com.acme', 'Customer'])
   await client.produce('avro_renamed', 0, [await update(1, { id: 'int' }), await update(2, { id: 'int', n: 'int' })])
@@ -222,7 +276,7 @@ test('a key that has moved to another partition has one row, with and without a 
   await expectRows('grown', 'n', [[5]])
 })
 
-test('records that another shard has deleted before their upsert are warned of', async () => {
+test('records that another shard has deleted before their upsert are refused', async () => {
   const id = await cluster.createTopic('split', leader!, 2, { ...unkept, 'bayou.shard.partitions': '1' })
   const second = shardIdsOf(leader!.services.topics.byId(id)!)[1]!
   await cluster.move(second, leader!)
@@ -233,5 +287,5 @@ test('records that another shard has deleted before their upsert are warned of',
   await patiently('the deletion', async () => (await sql('FROM split')).rows.length === 1)
   await alterTopic(client.raw, { name: 'split' }, 'bayou.current.table', 'true')
   await upserted('split')
-  await expectWarning('split', /records were deleted from the topic before they were merged/)
+  await expectRefusal('split', /records were deleted from the topic before they were merged/)
 })

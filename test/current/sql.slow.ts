@@ -85,10 +85,10 @@ test('decimals in Base64 have the scale of their own message', async () => {
   assert.deepEqual([answer.rows?.flat(), answer.warnings], [['19.9900', '19.9900', '-19.9900', null, '128.0000'], []], answer.error)
 })
 
-test('what an upsert cannot get right is a warning with the column and the cure', async () => {
+test('what an upsert cannot get right is refused with the column and the cure', async () => {
   const hints = { 'bayou.value.json.hints': 'schema:text,**.total:base64-decimal(10,2)' }
   await cluster.createTopic('flawed', leader!, 1, { 'retention.ms': '-1', 'bayou.value.format': 'json', ...hints })
-  const warnings = async () => (await ask('', { sql: 'FROM current.flawed' })).warnings.join('\n')
+  const warnings = async () => (await ask('', { sql: 'FROM current.flawed' })).error ?? ''
   await client.produce('flawed', 0, [priced(1, 2, 'B88=')])
   assert.equal(await warnings(), '')
   await client.produce('flawed', 0, [priced(2, 4, 'Awzc', '__debezium_unavailable_value'), { ...priced(3, 2, null), key: null }])

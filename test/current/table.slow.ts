@@ -9,7 +9,7 @@ import { topicByName } from '../../storage/journal/state.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { alterTopic } from '../api/support.ts'
 import { patiently } from '../support/broker.ts'
-import { LEFT_OUT, change, client, clock, cluster, expectRows, expectWarning, kept, leader, upserted, other } from './maintained-tables.ts'
+import { LEFT_OUT, change, client, clock, cluster, expectRows, expectRefusal, kept, leader, upserted, other } from './maintained-tables.ts'
 import { produceAndUpsert, sql } from './maintained-tables.ts'
 import { compacted, record } from './support.ts'
 
@@ -125,7 +125,7 @@ test('documents of MongoDB have their id, and a deleted table is built again', a
   ])
 })
 
-test('rows that a second snapshot lacks are warned of, with and without the table, until a truncate', async () => {
+test('rows that a second snapshot lacks are refused, with and without the table, until a truncate', async () => {
   const startMs = Date.now() - 60_000
   const read = (lsn: number, id: number) =>
     record(`${id}`, { after: { id }, source: { connector: 'postgresql', lsn, snapshot: 'true' }, op: 'r' }, startMs + lsn)
@@ -152,7 +152,7 @@ test('rows that a second snapshot lacks are warned of, with and without the tabl
   await patiently('the sample of a topic among several on another broker', async () => (await findings('debezium.table'))[0])
 })
 
-test('a NUMERIC without a scale is warned of while a row has it rounded', async () => {
+test('a NUMERIC without a scale is refused while a row has it rounded', async () => {
   const struct = (field: string, fields: object[]) => ({ type: 'struct', field, fields, optional: true })
   const share = { ...struct('share', []), name: 'io.debezium.data.VariableScaleDecimal' }
   const [source, op] = [struct('source', [{ type: 'string', field: 'connector' }]), { type: 'string', field: 'op' }]
@@ -181,12 +181,12 @@ test('a table that is begun after the start of its topic is gone warns until a w
   await patiently('the deletion', async () => (await sql('FROM late')).rows.length === 1)
   await alterTopic(client.raw, { name: 'late' }, 'bayou.current.table', 'true')
   await upserted('late')
-  await expectWarning('late', /records were deleted from the topic before they were merged/)
+  await expectRefusal('late', /records were deleted from the topic before they were merged/)
   await client.produce('late', 0, [read(100, 1), read(100, 2)])
   await expectRows('late', 'id', [[1], [2]])
 })
 
-test('rows under an earlier key are warned of, with and without the table, until a truncate', async () => {
+test('rows under an earlier key are refused, with and without the table, until a truncate', async () => {
   const startMs = Date.now() - 60_000
   const update = (lsn: number, key: object) =>
     record(JSON.stringify(key), { after: { n: lsn }, source: { connector: 'postgresql', lsn }, op: 'u' }, startMs + lsn)
@@ -198,7 +198,7 @@ test('rows under an earlier key are warned of, with and without the table, until
     await client.produce(name, 0, [update(3, key)])
     assert.match((await sql(`FROM current.${name}`)).warnings.join(), /the columns or types of the key changed/)
   }
-  await expectWarning('renamed', /the columns or types of the key changed/)
+  await expectRefusal('renamed', /the columns or types of the key changed/)
   await client.produce('renamed', 0, [record(null, { op: 't', source: { connector: 'postgresql' } }), update(4, keys.renamed)])
   await expectRows('renamed', 'n', [[4]])
 })
@@ -212,7 +212,7 @@ test('flattened changes keep left-out values, also without a sign of Debezium an
     await expectRows(name, 'n, body, before, payload', [[2, 'text', 'text', ['text']]])
   }
   await client.produce('unsigned', 0, [record('2', { body: LEFT_OUT })])
-  await expectWarning('unsigned', /placeholder in "body"/)
+  await expectRefusal('unsigned', /placeholder in "body"/)
 })
 
 test('what compaction drops while the table is off is made up for, or warned of', async () => {
@@ -235,10 +235,10 @@ test('what compaction drops while the table is off is made up for, or warned of'
     await upserted(name)
   }
   await expectRows('tombstones', 'n', [[2]])
-  await expectWarning('updates', /records were deleted from the topic before they were merged/)
+  await expectRefusal('updates', /records were deleted from the topic before they were merged/)
 })
 
-test("a DELETE of another program in the topic's table is warned of until the table is built again", async () => {
+test("a DELETE of another program in the topic's table is refused until the table is built again", async () => {
   await cluster.createTopic('edited', leader!, 1, kept)
   await produceAndUpsert('edited', [record('1', { n: 1 })])
   const { snapshot } = await loadTable(cluster.store, clock, 'topics/edited', new InlineCheckpointEngine())
@@ -246,7 +246,7 @@ test("a DELETE of another program in the topic's table is warned of until the ta
   const commit = encodeCommit({ commitInfo: { operation: 'DELETE', timestamp: Date.now() }, removes })
   await cluster.store.putIfAbsent(deltaCommitKey('topics/edited', snapshot.version + 1), [commit])
   await client.produce('edited', 0, [record('2', { n: 2 })])
-  await expectWarning('edited', /another program has deleted or changed rows/)
+  await expectRefusal('edited', /another program has deleted or changed rows/)
   assert.equal(factsOf((await upserted('edited')).metadata)!.isEdited, true)
   await cluster.store.delete((await cluster.store.list('current/edited/')).map(({ key }) => key))
   await produceAndUpsert('edited', [record('3', { n: 3 })])

@@ -29,7 +29,10 @@ async function ask(sql: string) {
   return { status: response.status, ...body }
 }
 
-const warningsOf = async (name: string): Promise<string> => (await ask(`FROM current."${name}"`)).warnings.join('\n')
+async function refusalOf(name: string): Promise<string> {
+  const { status, error, warnings } = await ask(`FROM current."${name}"`)
+  return status === 422 ? error : warnings.join('\n')
+}
 
 /** Returns `<partition>@<offset>` of each row. A row of a database has no offset, so its `id` and `total` name its last record. */
 async function placesOf(name: string, partitions = 1): Promise<string[]> {
@@ -67,7 +70,7 @@ test('a key in two partitions has one row, or none after its tombstone', async (
   const nowMs = Date.now()
   await client.produce('moved', 1, [record('a', 'x', nowMs), record('b', 'x', nowMs), record('c', 'x', nowMs)])
   await client.produce('moved', 0, [record('a', 'y', nowMs + 1), record('b', null, nowMs + 1)])
-  assert.deepEqual([await placesOf('moved'), await warningsOf('moved')], [['0@0', '1@2'], ''])
+  assert.deepEqual([await placesOf('moved'), await refusalOf('moved')], [['0@0', '1@2'], ''])
 })
 
 test('a topic with more records than one upsert is refused until it has a table', async () => {
@@ -203,12 +206,12 @@ for (const [format, configs] of Object.entries({ bytes: {}, json, auto: { 'bayou
     const name = `flawed-${format}`
     const withBody = (op: string, id: number, total: number, body: string) => ({ ...change(op, id, total), after: { id, total, body } })
     assert.deepEqual(await offsetsAfter(name, configs, [record('1', withBody('u', 1, 1, '__debezium_unavailable_value'))]), [0])
-    assert.match(await warningsOf(name), /placeholder in "body"/)
+    assert.match(await refusalOf(name), /placeholder in "body"/)
     await client.produce(name, 0, [record('1', withBody('u', 1, 2, 'other')), record(null, withBody('c', 2, 3, 'new'))])
-    assert.match(await warningsOf(name), /change events without a key .*message\.key\.columns/)
+    assert.match(await refusalOf(name), /change events without a key .*message\.key\.columns/)
     await client.produce(name, 0, [record('2', withBody('r', 2, 4, 'new'))])
     assert.deepEqual(await placesOf(name), ['0@1', '0@3'])
-    assert.equal(await warningsOf(name), '')
+    assert.equal(await refusalOf(name), '')
   })
 }
 
@@ -216,7 +219,7 @@ test('events from before the format of the topic are warned of', async () => {
   assert.deepEqual(await offsetsAfter('older', {}, [record('1', change('c', 1, 1))]), [0])
   await alterTopic(client.raw, { name: 'older' }, 'bayou.value.format', 'json')
   await client.produce('older', 0, [record('2', change('c', 2, 2))])
-  assert.match(await warningsOf('older'), /bayou\.value\.format=auto/)
+  assert.match(await refusalOf('older'), /bayou\.value\.format=auto/)
 })
 
 test('numbers of eight bytes are no keys with the id of a schema', async () => {
@@ -241,7 +244,7 @@ test("a user's own op, before and after remove nothing", async () => {
 test('a compacted topic whose keys have two schemas is warned of', async () => {
   const records = ['int32', 'int64'].map((type, at) => record(connectKey(type, 1), change('u', 1, at + 1)))
   await offsetsAfter('two-schemas', { ...json, ...compacted }, records.slice(0, 1))
-  assert.equal(await warningsOf('two-schemas'), '')
+  assert.equal(await refusalOf('two-schemas'), '')
   await client.produce('two-schemas', 0, records.slice(1))
-  assert.match(await warningsOf('two-schemas'), /the schema of the keys has changed/)
+  assert.match(await refusalOf('two-schemas'), /the schema of the keys has changed/)
 })

@@ -9,6 +9,7 @@ from typing import NamedTuple
 import polars
 from deltalake import DeltaTable
 from pyiceberg.catalog.rest import RestCatalog
+from pyiceberg.exceptions import BadRequestError
 
 from servers import ROOT, http
 from values import as_float
@@ -30,12 +31,12 @@ def path_of(broker, topic):
 
 
 def sql(broker, topic):
-    status, answer = http("POST", f"{broker.url}/api/v1/sql", {"sql": f"SELECT * FROM current.{topic}", "limit": 10_000})
+    status, answer = http("POST", f"{broker.url}/api/v1/sql", {"sql": f"SELECT * FROM current.{topic}", "limit": 10_000, "allowIncomplete": True})
     if status != 200 or answer["truncated"]:
         raise RuntimeError(answer)
     rows = [{column["name"]: typed(column["type"], value) for column, value in zip(answer["columns"], row)} for row in answer["rows"]]
     # A NUMERIC without a scale gets up to 20 places, and is compared with 18.
-    return Found(rows, [warning for warning in answer["warnings"] if not ROUNDED.fullmatch(warning)])
+    return Found(rows, [warning for warning in answer["warnings"] if not ROUNDED.fullmatch(warning) and "bayou table accept" not in warning])
 
 
 def typed(type, value):
@@ -60,8 +61,14 @@ def delta_rs(broker, topic):
 
 
 def pyiceberg(broker, topic):
-    table = RestCatalog("bayou", uri=f"{broker.url}/iceberg").load_table(("current", topic))
-    return Found(table.scan().to_arrow().to_pylist(), flaws_in(table.properties))
+    """The catalog refuses a table with flaws, which is then judged by its path."""
+    try:
+        table = RestCatalog("bayou", uri=f"{broker.url}/iceberg").load_table(("current", topic))
+    except BadRequestError as error:
+        assert "differs from its source" in str(error), error
+        return delta_rs(broker, topic)
+    assert not flaws_in(table.properties), table.properties
+    return Found(table.scan().to_arrow().to_pylist(), [])
 
 
 def without_properties(read):

@@ -1,4 +1,4 @@
-"""What the messages of Debezium cannot tell, with its defaults, as JSON and as Avro: SQL and the doctor must say it, and the cure must work."""
+"""What the messages of Debezium cannot tell, with its defaults, as JSON and as Avro: SQL must refuse, the doctor must say it, and the cure must work."""
 import json
 import re
 
@@ -11,6 +11,7 @@ CREATE TABLE docs (id integer PRIMARY KEY, name text, body text);
 ALTER TABLE docs ALTER body SET STORAGE EXTERNAL;
 CREATE TABLE stock (id integer PRIMARY KEY, n integer);
 CREATE TABLE moved (id integer PRIMARY KEY, number integer NOT NULL);
+CREATE TABLE people (id integer PRIMARY KEY, secret text, n integer);
 CREATE TABLE events (n integer);
 CREATE TABLE json_signals (id text PRIMARY KEY, type text NOT NULL, data text);
 CREATE TABLE avro_signals (LIKE json_signals INCLUDING ALL);
@@ -18,6 +19,7 @@ CREATE TABLE avro_signals (LIKE json_signals INCLUDING ALL);
 INSERT INTO docs SELECT 10000 + n, 'doc ' || n, repeat(md5(n::text), 100) FROM generate_series(1, 8) n;
 INSERT INTO stock SELECT n, n FROM generate_series(1, 8) n;
 INSERT INTO moved SELECT n, 100 + n FROM generate_series(1, 8) n;
+INSERT INTO people SELECT n, 'secret', n FROM generate_series(1, 8) n;
 """
 
 
@@ -33,10 +35,10 @@ def run(folder, options):
     connect.catch_up(connectors)
     passed = []
 
-    def warnings_of(topic):
-        status, answer = http("POST", f"{broker.url}/api/v1/sql", {"sql": f"SELECT count(*) FROM current.{topic}"})
-        assert status == 200, answer
-        return " ".join(answer["warnings"])
+    def refusal_of(topic):
+        status, answer = http("POST", f"{broker.url}/api/v1/sql", {"sql": f"SELECT * FROM current.{topic}"})
+        assert status == 422 or (status == 200 and not answer["warnings"]), answer
+        return answer.get("error", "")
 
     def findings_of(topic):
         findings = http("GET", f"{broker.url}/api/v1/doctor")[1]["findings"]
@@ -45,7 +47,7 @@ def run(folder, options):
     def expect_equal(table):
         expected = [json.loads(line) for line in postgres.run(f"SELECT to_json(t) FROM {table} t ORDER BY id;")]
         for topic in (f"{name}.public.{table}" for name in connectors):
-            until(f"the end of the warnings of {topic}", lambda: warnings_of(topic) + findings_of(topic) == "", pause=1)
+            until(f"the end of the flaws of {topic}", lambda: refusal_of(topic) + findings_of(topic) == "", pause=1)
             found = sorted(sql(broker, topic).rows, key=lambda row: row["id"])
             assert [{name: row[name] for name in expected[0]} for row in found] == expected, f"{topic} has {found!r:.1000}"
             passed.append(topic)
@@ -68,10 +70,28 @@ def run(folder, options):
     }
     for table, pattern in warned.items():
         for topic in (f"{name}.public.{table}" for name in connectors):
-            assert re.search(pattern, warnings := warnings_of(topic)), f"{topic} has the warnings {warnings!r}"
+            assert re.search(pattern, refusal := refusal_of(topic)), f"{topic} has the refusal {refusal!r}"
             until(f"the finding of {topic}", lambda: re.search(pattern, findings_of(topic)), pause=1)
             passed.append(topic)
     # The cure of docs/CDC.md.
     execute("".join(f"""INSERT INTO {name}_signals VALUES ('1', 'execute-snapshot', '{{"data-collections": ["public.docs"]}}');""" for name in connectors))
     expect_equal("docs")
+    # A user may know better.
+    for name in connectors:
+        assert "TRUNCATE" in http("POST", f"{broker.url}/api/v1/topics/{name}.public.stock/table/accept", {})[1]["accepted"][0]
+        assert refusal_of(f"{name}.public.stock") == ""
+
+    execute("ALTER TABLE people DROP secret; UPDATE people SET n = 0 WHERE id = 1;")
+    expect_equal("people")
+    assert all(list(sql(broker, f"{name}.public.people").rows[0]) == ["id", "n"] for name in connectors)
+
+    # An erasure makes the table forget the delete, and then only the insert is sent again.
+    topic = f"{broker.url}/api/v1/topics/json.public.people"
+    execute("INSERT INTO people VALUES (9, 9); SELECT pg_sleep(1.1);")
+    [insert] = (one for one in http("GET", f"{topic}/records?from=earliest")[1]["records"] if one["key"].endswith('{"id":9}}'))
+    execute("DELETE FROM people WHERE id IN (8, 9);")
+    erasure = http("POST", f"{topic}/erasures", {"keys": ['{"id":8}']})[1]["id"]
+    until("the erasure", lambda: http("GET", f"{topic}/erasures/{erasure}")[1]["step"] != "rows")
+    assert http("POST", f"{topic}/records", {"records": [{name: insert[name] for name in ("key", "value", "partition")}]})[0] == 200
+    expect_equal("people")
     return len(passed), 0

@@ -19,6 +19,11 @@ function siteOf(run: Run, cluster: Cluster) {
       if (!isDone || !isReached(body)) throw new Violation(path, JSON.stringify(body))
       return body
     })
+  /** The topics that refuse the request, as options for it. */
+  const excepting = async (name: string, condition: object) => {
+    const { body } = await cluster.api('POST', `/topics/${name}/erasures/preview`, condition)
+    return { ...condition, except: Array.from(JSON.stringify(body).matchAll(/--except '(.*?)'/g), ([, topic]) => topic) }
+  }
   const caughtUp = (name: string) => until(`/derived-topics/${name}`, ({ state, lag }) => state === 'running' && lag === 0)
   const command = async (...args: string[]) => {
     const { code, said } = await run.command(...args)
@@ -51,12 +56,14 @@ function siteOf(run: Run, cluster: Cluster) {
       await call('DELETE', `/deleted-topics/${name}`)
       await run.sleep(70_000)
     },
+    refusing: async (name: string, condition: object = { where: 'n = 1' }) => (await excepting(name, condition)).except.join(),
     /** Returns what the receipt has not reached. */
     async erase(name: string, condition: object = { where: 'n = 1' }) {
-      const { id } = await call('POST', `/topics/${name}/erasures`, condition)
+      const { id } = await call('POST', `/topics/${name}/erasures`, await excepting(name, condition))
       return (await until(`/topics/${name}/erasures/${id}`, ({ step }) => step === 'done')).notReached.join('\n')
     },
-    unreached: async (name: string) => (await call('POST', `/topics/${name}/erasures/preview`, { keys: ['ann'] })).notReached.join('\n'),
+    unreached: async (name: string) =>
+      (await call('POST', `/topics/${name}/erasures/preview`, await excepting(name, { keys: ['ann'] }))).notReached.join('\n'),
     async keys(topic: string) {
       await until(`/topics/${topic}`, () => true)
       return (await cluster.kafka.consume({ topic, partition: 0 })).records.map(({ key }) => Buffer.from(key!).toString()).join()
@@ -85,6 +92,22 @@ function scene(title: string, play: (site: ReturnType<typeof siteOf>, run: Run) 
     })
   })
 }
+
+scene('an erasure is refused just for the topics with rows that it cannot find', async site => {
+  await site.derive('below', 'mails')
+  await site.call('POST', '/topics/users/erasures', { where: 'n = 0' })
+  assert.equal(await site.refusing('users'), '')
+  await site.call('DELETE', '/topics/users/records?before=2')
+  await site.until('/topics/users/table', ({ rows }) => rows === 1)
+  assert.deepEqual([await site.refusing('users'), await site.refusing('users', { keys: ['ann'] })], ['mails', ''])
+  await site.call('PATCH', '/topics/below/configs', { configs: { 'bayou.current.table': 'true' } })
+  await site.until('/topics/below/table', ({ current }) => current.rows === 2)
+  await site.erase('mails')
+  assert.equal(await site.refusing('users'), '')
+  await site.call('DELETE', '/topics/below/records?before=end')
+  await site.until('/topics/below/table', ({ rows }) => rows === 0)
+  assert.equal(await site.refusing('users', { keys: ['cat'] }), 'below')
+})
 
 scene('a restored source stands for one that is deleted and still kept', async site => {
   await site.backUp()

@@ -61,7 +61,7 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
     return { rows: records.map(({ key, value }) => `${key as string} ${value && JSON.parse(value).n}`), gaps: gaps.join('\n') }
   }
   const unreached = async (topic: string) =>
-    (await api.call('POST /topics/:topic/erasures/preview', { topic, keys: ['ann'] })).notReached.join('\n')
+    (await api.call('POST /topics/:topic/erasures/preview', { topic, keys: ['ann'], except: ['c1', 'c3'] })).notReached.join('\n')
 
   await Promise.all([
     t.test('a key reaches rows whose records have left, at every level, but no computed key and no later record', async () => {
@@ -70,7 +70,9 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
       await derive('a2', 'SELECT n FROM a1')
       await derive('keyed', "SELECT 'ann' AS key, n FROM a WHERE n > 0")
       await trim('a', 1, 2)
-      await api.call('POST /topics/:topic/erasures', { topic: 'a', keys: ['ann'] })
+      const request = { topic: 'a', keys: ['ann'] }
+      await assert.rejects(api.call('POST /topics/:topic/erasures', request), /topics:\n- keyed has rows whose records have left a,[^\n]*$/)
+      await api.call('POST /topics/:topic/erasures', { ...request, except: ['keyed'] })
       await put('a', ['ann', 3])
       await caughtUp(api, 'a1')
       await caughtUp(api, 'a2')
@@ -82,17 +84,14 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
       assert.match(await derive('late', 'SELECT n FROM a', { 'bayou.current.table': 'true' }), /current.late may lack keys/)
     }),
 
-    t.test('no tombstone is erased while an older row of its key stays', async () => {
+    t.test('derived topics go back to the earlier states that a request keeps', async () => {
       await source('b', ['ann', 1], ['ann', null], ['bob', 1], ['bob', 2])
       await derive('compacted', 'SELECT n FROM b WHERE n = 1', { 'cleanup.policy': 'compact' })
       await derive('nulled', 'SELECT CASE WHEN "offset" <> 3 THEN value END AS value FROM b')
-      const { records, warnings } = await api.call('POST /topics/:topic/erasures', { topic: 'b', where: '"offset" IN (1, 3)' })
-      assert.equal(records, 1)
-      assert.match(warnings.join(), /Tombstones that match.*: 1/)
-      assert.deepEqual(await erased('compacted'), { rows: ['ann 1', 'ann null'], gaps: '' })
-      const { rows, gaps } = await erased('nulled')
-      assert.deepEqual(rows, ['ann 1', 'ann null', 'bob 1', 'bob null'])
-      assert.match(gaps, /^Rows of nulled that are tombstones/)
+      const request = { topic: 'b', where: '"offset" IN (1, 3)' }
+      await assert.rejects(api.call('POST /topics/:topic/erasures', request), /an earlier state would become current/)
+      assert.equal((await api.call('POST /topics/:topic/erasures', { ...request, earlier: 'keep' })).records, 2)
+      for (const topic of ['compacted', 'nulled']) assert.deepEqual((await erased(topic)).rows, ['ann 1', 'bob 1'])
     }),
 
     t.test('the topics behind a deleted or purged one are named, and no others', async () => {
@@ -103,6 +102,7 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
       assert.match((await api.call('POST /sql', { sql: 'FROM c3' })).warnings.join(), /c3 may lack rows.*c1, which is paused/)
       assert.match((await api.call('GET /derived-topics/:topic', { topic: 'c3' })).warnings.join(), /c1, which is paused/)
       await api.call('DELETE /topics/:topic', { topic: 'c1' })
+      await assert.rejects(api.call('POST /topics/:topic/erasures', { topic: 'c', keys: ['ann'] }), /c1 is deleted and kept/)
       assert.match(await unreached('c'), /topic c1, which is deleted[^]*Rows of c2 [^]*Rows of c3 /)
       await api.call('DELETE /deleted-topics/:topic', { topic: 'c1' })
       await purge('c2')

@@ -180,12 +180,10 @@ describe('erasure', { concurrency: true }, () => {
     const before = (await objectsWith(store, 'a-secret')).join('\n')
     for (const kind of ['data/', '_delta_log/', '_iceberg/', '_bayou_notes/']) assert.match(before, new RegExp(`^current/db/${kind}`, 'm'))
 
-    const preview = (where: string) =>
-      json<{ records: number; warnings: string[]; sideEffects: string[] }>('erase', 'db', '--where', where, '--dry-run')
+    const preview = (where: string) => json<{ records: number; warnings: string[] }>('erase', 'db', '--where', where, '--dry-run')
     assert.deepEqual(await preview(`after.email = '${secret}'`).then(({ records, warnings }) => [records, warnings]), [1, []])
     const blind = await preview('key IS NULL OR op IS NULL OR source.lsn = 1')
     assert.equal(blind.records, 0)
-    assert.match(blind.sideEffects.join(), /loses its record of past deletes/)
     assert.match(blind.warnings.join(), /3 rows whose records are no longer in db. The condition cannot read key, source, op/)
     const orders = [
       ...cases,

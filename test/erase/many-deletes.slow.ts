@@ -1,7 +1,7 @@
 /** The rule for tombstones, with more deletes than one pass over the table takes. */
 import assert from 'node:assert/strict'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
-import { LISTED_MAX, rowsBefore, sparingDeletes } from '../../storage/erasure/deletes.ts'
+import { LISTED_MAX, earlierRecords, settleKeys } from '../../storage/erasure/deletes.ts'
 import { flushAll } from '../../storage/erasure/selection.ts'
 import { difference, positionsBetween, positionsOf } from '../../storage/parquet/positions.ts'
 import { Site } from './site.ts'
@@ -29,6 +29,10 @@ simulated('the deletes on both sides of the end of a list are checked', async en
   const [state, deps] = [await tableAt(env, site.store, location), { store: site.store, parquet, signal }]
   const selected = positionsBetween([written.length], [written.length + deleted.length])
   const needed = positionsOf(written.map(key => written.length + key).map(first => ({ partition: 0, first, last: first })))
-  assert.deepEqual(await sparingDeletes(state, selected, deps), { positions: difference(selected, needed), spared: written.length })
-  assert.deepEqual(await rowsBefore('deletes', state, selected, deps), positionsBetween([0], [written.length]))
+  assert.deepEqual(await settleKeys(state, selected, { earlier: undefined, hasCurrentTable: false }, deps), {
+    positions: difference(selected, needed),
+    spared: written.length,
+    revived: new Map(),
+  })
+  assert.deepEqual(await earlierRecords(state, selected, 'none', deps), positionsBetween([0], [written.length]))
 })

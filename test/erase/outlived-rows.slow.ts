@@ -109,3 +109,21 @@ test('a restore finds an older row of an erased key, whose record neither the ba
   )
   assert.deepEqual(await currentOf('restored'), [['stays']])
 })
+
+test('the newest record of a key is erased only with a choice for its earlier ones, and the current state then agrees with the topic', async () => {
+  const api = apiAt(broker.http)
+  for (const earlier of ['erase', 'keep'] as const) {
+    const topic = await newTopic(api, 1, { 'bayou.value.format': 'auto', 'bayou.current.table': 'true' })
+    const rowsOf = async (view: string) =>
+      (await api.call('POST /sql', { sql: `SELECT decode(key) || n FROM ${view}."${topic}" ORDER BY "offset"` })).rows.join()
+    const records = 'a1 a2 b1 c1 d1 a0 b0 b2 c'.split(' ').map(([key, n]) => ({ key, value: n === undefined ? null : `{"n":${n}}` }))
+    await api.call('POST /topics/:topic/records', { topic, records })
+    await patiently('an upsert', async () => (await fetch(`${broker.http}/iceberg/v1/namespaces/current/tables/${topic}`)).ok)
+    const line = ['erase', topic, '--where', 'n = 0 OR "offset" = 8', '--yes']
+    await fails(bayou(variablesOf(broker), line), 1, /not all earlier ones \(3 in all\)[^]*--earlier erase.*--earlier keep/)
+    const { id } = await json<{ id: string }>(...line, '--earlier', earlier)
+    await patiently('the rows to leave', async () => (await api.call('GET /topics/:topic/erasures/:id', { topic, id })).step !== 'rows')
+    const expected = earlier === 'erase' ? ['b1,d1,b2', 'd1,b2'] : ['a1,a2,b1,c1,d1,b2', 'a2,c1,d1,b2']
+    assert.deepEqual([await rowsOf('topics'), await rowsOf('current')], expected)
+  }
+})

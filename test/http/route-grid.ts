@@ -127,6 +127,7 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
     ['GET /topics/:topic/table/files', 'view', 'denied'],
     ['GET /topics/:topic/table/history', 'view', 'denied'],
     ['GET /topics/:topic/table/offsets', 'view', 'denied'],
+    ['POST /topics/:topic/table/accept', 'change', 'denied', {}],
     ['GET /topics/:topic/table/version', 'view', 'denied', 'offset=0'],
     ['POST /attachments', 'change', 'denied', { table: 'tables/other' }],
     ['GET /links', 'view', 'denied'],

@@ -75,4 +75,8 @@ test('a deleted key does not return in a mirror that keeps more history', async 
   assert.doesNotMatch(await gapsOf('--key ann --key cy'), /Tombstones/)
   assert.match(await gapsOf('--where people.offset=4'), /had left the source.*Tombstones that match.*: 1/)
   assert.deepEqual(await target.rows('people'), [1, 4, 6])
+  await source.send('people', { key: 'bob', value: 'back' })
+  await eventually('the copy', async () => (await target.rows('people')).length === 4)
+  await gapsOf('--where people.offset=7 --earlier erase')
+  assert.deepEqual(await target.rows('people'), [6])
 })

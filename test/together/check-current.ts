@@ -11,7 +11,7 @@ const UPSERT_MS_MAX = 120_000
 /** These warnings end by themselves. */
 const PASSING = /not merged into its table yet|may lack values until|its table is not made yet/
 /** Writers of two versions take turns, which looks so. It excuses no row. */
-const RETURNED = /"extra" was dropped and added again/
+const RETURNED = /"extra" was dropped and added again|bayou table accept/
 /** The refusal of a topic without a current-state table whose records have left. */
 const LOST = /retention or DeleteRecords has removed records/
 const DIFFERS = /differs from|may differ|may lack keys/
@@ -27,6 +27,9 @@ export async function checkCurrent(run: Run, held: Held): Promise<void> {
       throw error
     })
     if (answer === null) return null
+    const plain = await cluster.api('POST', '/sql', { sql: `SELECT * FROM current.${topic.name}` })
+    const flaw = answer.warnings.find(warning => warning.includes('differs from'))
+    if (flaw !== undefined && plain.body.code !== 'INCOMPLETE') throw new Violation('a flawed current state is served', flaw)
     const passing = answer.warnings.find(warning => PASSING.test(warning))
     if (passing !== undefined && topic.records.some(({ gone }) => gone === null)) throw new Violation('a passing warning stays', passing)
     return { ...answer, warnings: answer.warnings.filter(warning => !RETURNED.test(warning)) }
@@ -93,14 +96,15 @@ function checkRows(reader: string, topic: Topic, rows: readonly Row[], warnings:
 /** The rows that a key may have; undefined for none. A table outlives retention and compaction. Without one, the rows of the topic's table count. */
 function allowedOf(history: readonly Sent[], hasTable: boolean): (Sent | undefined)[] {
   const allowed: (Sent | undefined)[] = []
+  let followsErased = false
   for (const record of history) {
     const { gone, fields, isDoubtful, isUpserted, mayLeave } = record
-    // The key of an erased record may have no row, also if it has an older record.
-    if (gone === 'erased' && hasTable) allowed.push(undefined)
+    followsErased ||= gone === 'erased'
     if (gone === 'erased' || (gone !== null && !hasTable)) continue
     allowed.push(fields === null ? undefined : record)
     const mayNotCount = hasTable ? isDoubtful || (gone === 'deleted by another program' && !isUpserted) : mayLeave.includes('retention')
-    if (!mayNotCount) return allowed
+    // After an erasure, a table gets the row of an earlier record only if the topic still has that.
+    if (!mayNotCount && !(followsErased && (gone !== null || mayLeave.length > 0))) return allowed
   }
   return [...allowed, undefined]
 }

@@ -22,7 +22,7 @@ interface Result {
 }
 
 export async function query({ cluster }: Held, sql: string): Promise<{ rows: Row[]; warnings: string[] }> {
-  const { isDone, body } = await cluster.api<Result>('POST', '/sql', { sql, limit: 100_000 })
+  const { isDone, body } = await cluster.api<Result>('POST', '/sql', { sql, limit: 100_000, allowIncomplete: true })
   if (!isDone) throw new Violation('a query is refused', `${sql}: ${JSON.stringify(body)}`)
   const plain = (name: string, value: unknown): unknown => (name === 'timestamp' ? Date.parse(value as string) : value)
   const rows = body.rows.map(row => Object.fromEntries(body.columns.map(({ name }, at) => [name, plain(name, row[at])])))

@@ -51,6 +51,14 @@ const scripts = {
     'create json 1; write a b; backup; restoreTopic newest aged here; @1 erase key a; restoreTopic newest aged here',
   ],
   'an erasure by key takes all changes of a row': [1, 'create debezium 1 format=auto current=true; write a b; write a; check; erase key a'],
+  'an erasure of the newest record goes back to the earlier one, also in a derived topic and after a restore': [
+    1,
+    'create debezium 2 format=auto current=true; write a b; derive; write a b; check; backup; erase newest a; check; restoreCluster newest aged',
+  ],
+  'an erasure by a condition takes the earlier tombstone of its key': [
+    1,
+    'create json 1 format=auto current=true; write a b; tombstone a; write a; check; erase where a',
+  ],
   'an erasure ends after a field was renamed': [
     1,
     'create avro 1 format=auto current=true; write a b; check; evolve 3; write c d; check; erase key b',

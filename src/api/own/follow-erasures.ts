@@ -67,7 +67,8 @@ async function answer(request: Request, broker: Broker, context: RequestContext)
   const erasures: Response['erasures'][number][] = []
   let boundCount = 0
   for (const erasure of due.filter(({ id }) => !ended.has(id) && !running.has(id))) {
-    const { condition, positions } = await readOrder(store, erasure)
+    const { positions, ...order } = await readOrder(store, erasure)
+    const condition = order.earlier ?? order.condition
     for (const bounds of positions.values()) boundCount += bounds.length
     erasures.push({ ...erasure, condition, positions: Array.from(positions, ([partition, bounds]) => ({ partition, bounds })) })
     if (erasures.length >= ERASURES_MAX || boundCount >= BOUNDS_MAX) break

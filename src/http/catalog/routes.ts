@@ -4,6 +4,7 @@
  *
  * Source: Iceberg's `rest-catalog-open-api.yaml`.
  */
+import { acceptAdvice, storedFlawsOf } from '../../../storage/current/flaws.ts'
 import { currentTableOf } from '../../../storage/current/location.ts'
 import { DeltaError } from '../../../storage/delta/errors.ts'
 import type { FreshTable, FreshTables } from '../../../storage/engine/fresh-tables.ts'
@@ -165,8 +166,11 @@ export class CatalogRoutes implements Routes {
       return { ...(await this.#tables.load(source, signal)), folder: source.location }
     }
     await this.#reader.awaitUpsert(topic, signal)
-    if ((await maintained.readIfExists()) === null)
+    const state = await maintained.readIfExists()
+    if (state === null)
       throw new ApiError(503, 'TABLE_NOT_READABLE', `the current-state table of ${topic.name} is made with its first records`)
+    const flaws = storedFlawsOf(state)
+    if (flaws.length > 0) throw new NotIcebergError(`it differs from its source: ${flaws.join('. Also, ')}. ${acceptAdvice(topic.name)}`)
     const loaded = await this.#tables.load({ topicId: hashOf(topic.id, 'current table'), ...maintained }, signal)
     return { ...loaded, folder: maintained.location }
   }

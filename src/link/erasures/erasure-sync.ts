@@ -1,7 +1,7 @@
 /** Repeats the erasures of another Bayou in its mirrors, at the same offsets and under the same ids (ADR 71). It runs on the first coordinator. */
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { DecodedResponseOf } from '../../../protocol/schema/api.ts'
-import { readReceipt, writeOrder } from '../../../storage/erasure/documents.ts'
+import { readReceipt, earlierChoices, writeOrder } from '../../../storage/erasure/documents.ts'
 import { beginning } from '../../../storage/erasure/driver.ts'
 import type { ErasureCalls } from '../../../storage/erasure/shard-erasures.ts'
 import type { Shards } from '../../../storage/flush/shard-calls.ts'
@@ -105,6 +105,7 @@ export class ErasureSync {
       requestedMs: Math.floor(env.clock.now()),
       requestedBy: principal,
       condition: condition === 'key' ? 'key' : 'where',
+      earlier: earlierChoices.find(choice => choice === condition),
       records,
       warnings: 0,
       clusterId: engine.clusterId,

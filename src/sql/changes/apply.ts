@@ -8,7 +8,9 @@ import type { BacklogStep, StepLimits } from '../../../storage/current/backlog.t
 import { isRouted } from '../../../storage/current/debezium/source-tables.ts'
 import { envelopesOf, listsOf } from '../../../storage/current/envelopes.ts'
 import { BORROWED } from '../../../storage/current/fold.ts'
-import { earlierNamesOf, followSchema } from '../../../storage/current/source-schema.ts'
+import { followKeyIds, hasAliases } from '../../../storage/current/key-ids.ts'
+import type { ChangeOptions } from '../../../storage/current/read-changes.ts'
+import { droppedColumnsOf, earlierNamesOf, followSchema } from '../../../storage/current/source-schema.ts'
 import type { Layouts } from '../../../storage/current/source-schema.ts'
 import { factsOf, fileFactsOf, notesKeyOf, withNumbers } from '../../../storage/current/table-format.ts'
 import type { Facts } from '../../../storage/current/table-format.ts'
@@ -30,7 +32,7 @@ import { withParts } from '../wide-structs.ts'
 import type { ChangesToFold, ChangesToSetAside, FoldedChanges, ReadChanges, SetAsideChanges } from './calls.ts'
 import { asideOf, flawsColumn, keyColumn, keysOf, messageColumns, momentColumns, namesOf, noteColumns, nullAs } from './columns.ts'
 import { placeColumn, rangeColumn, rankColumn, rowsOfFiles, storedColumns } from './columns.ts'
-import { formatFactsOf, nextColumns, shapeOf, storedValue } from './shape.ts'
+import { changesStored, formatFactsOf, nextColumns, shapeOf, storedValue } from './shape.ts'
 import type { NextColumn, Shape } from './shape.ts'
 
 /** A version of a current-state table, or the intermediate result of an upsert in progress. */
@@ -59,6 +61,7 @@ export function emptyFor({ state }: Source, known: Partial<Facts> = {}): Stored 
     tables: [],
     builtAt: state.version,
     keepsTombstones: true,
+    keyIds: {},
     ...known,
   }
   return { facts, columns: [], files: [], notes: null }
@@ -106,7 +109,8 @@ export interface StepParts {
   readonly step: BacklogStep
   /** Changes that were set aside earlier, to apply in this step too. If set, the DuckDB table named by `asideOf` is created. */
   readonly aside?: SetAside | undefined
-  readonly upserted: readonly (readonly [partition: number, below: number])[]
+  readonly upserted: ChangeOptions['upserted']
+  readonly revived?: ChangeOptions['revived']
   readonly nowMs: number
   /** Converts Base64 decimals to numbers. Not for rows that are stored, whose columns keep the types of the topic's table. */
   readonly scalesDecimals?: boolean
@@ -114,6 +118,8 @@ export interface StepParts {
 
 export interface ReadStep extends ReadChanges {
   readonly columns: readonly NextColumn[]
+  /** Whether the stored files do not fit `columns`, and must all be rewritten. */
+  readonly changesStored: boolean
   /** Whether the schema registry did not answer, so that a schema change may be missing. */
   readonly isDoubtful: boolean
   /** Whether the notes were not in the store. */
@@ -135,7 +141,7 @@ export interface FoldedStep extends FoldedChanges {
  * which the job was aborted.
  */
 export async function readStep(stepParts: StepParts): Promise<ReadStep> {
-  const { job, id, source, values, layouts, stored, step, aside, upserted, nowMs, scalesDecimals = false } = stepParts
+  const { job, id, source, values, layouts, stored, step, aside, upserted, revived, nowMs, scalesDecimals = false } = stepParts
   const { metadata } = source.state
   const shape = shapeOf(metadata, source.fields, stored.facts.isDatabase)
   const isReplaced = stored.files.length === 0 && stored.facts.shape !== shape.kind
@@ -146,46 +152,58 @@ export async function readStep(stepParts: StepParts): Promise<ReadStep> {
   const noted = await notesOf(job, id, source, stored, unscaled)
   const parts = [noted, aside === undefined ? null : await takeAside(job, id, aside, stored, unscaled)].filter(part => part !== null)
   const notes = parts.length === 0 ? null : `(${parts.join(' UNION ALL ')})`
-  const read = await job.changes('read', {
-    id,
-    files,
-    notes,
-    fileKeys: stored.files.map(file => fileFactsOf(file)!.key),
-    options: {
-      ranges: step.ranges,
-      isLast: step.isLast,
-      facts: { ...stored.facts, shape: shape.kind },
-      envelopes: envelopesOf(metadata),
-      lists: listsOf(metadata),
-      columns: shape.columns.map(({ field }) => field.name),
-      upserted,
-      nowMs,
-    },
-  })
-  const columns = unscaled.map((column): NextColumn => {
+  const readWith = (keyIds: Facts['keyIds']): Promise<ReadChanges> =>
+    job.changes('read', {
+      id,
+      files,
+      notes,
+      fileKeys: stored.files.map(file => fileFactsOf(file)!.key),
+      options: {
+        ranges: step.ranges,
+        isLast: step.isLast,
+        facts: { ...stored.facts, shape: shape.kind, keyIds },
+        envelopes: envelopesOf(metadata),
+        lists: listsOf(metadata),
+        columns: shape.columns.map(({ field }) => field.name),
+        upserted,
+        revived,
+        nowMs,
+      },
+    })
+  const knownIds = stored.facts.keyIds
+  const first = await readWith(knownIds)
+  const keyIds = knownIds && (await job.unlessEnded(followKeyIds(knownIds, first.seen.keyIds, `${metadata.name}-key`, layouts)))
+  const read = keyIds != null && keyIds !== knownIds && hasAliases(keyIds) ? await readWith(keyIds) : first
+  const all = unscaled.map((column): NextColumn => {
     const decimal = scalesDecimals && read.declared.length > 0 ? asDecimal(column.field.name, source.fields, read.declared) : null
     return decimal === null ? column : { ...column, field: { ...column.field, type: decimal.type }, value: decimal.value, isScaled: true }
   })
-  const records = files.length === 0 ? null : recordsOf(files, source, columns, shape)
-  const { schema, keysHaveIds, isDoubtful } = await job.unlessEnded(
-    followSchema(withNumbers(read.facts), read.seen, layouts, columnFinder(shape)),
-  )
-  const fields = columns.map(({ field }) => field)
-  const facts = {
+  const columnOf = columnFinder(shape)
+  const { schema, keysHaveIds, isDoubtful } = await job.unlessEnded(followSchema(withNumbers(read.facts), read.seen, layouts, columnOf))
+  const followed = {
     ...withNumbers(read.facts),
     ...schema,
-    renames: schema.renames?.filter(({ from }) => fields.some(({ name }) => name === from)),
-    drops: schema.drops?.filter(({ column }) => fields.some(({ name }) => name === column)),
-    ...formatFactsOf(stored.facts, shape, columns, values === undefined || values.format === 'bytes'),
+    keyIds: keyIds ?? knownIds,
+    renames: schema.renames?.filter(({ from }) => all.some(({ field }) => field.name === from)),
+    drops: schema.drops?.filter(({ column }) => all.some(({ field }) => field.name === column)),
   }
+  const dropped = droppedColumnsOf(followed)
+  // A field that has had several types has a column for each.
+  for (const { field } of dropped.size === 0 ? [] : shape.columns)
+    if (dropped.has(columnOf(fieldOf(field, shape.kind !== 'envelopes')))) dropped.add(field.name)
+  const columns = all.filter(({ field }) => !dropped.has(field.name))
+  const fields = columns.map(({ field }) => field)
+  const records = files.length === 0 ? null : recordsOf(files, source, columns, shape)
+  const facts = { ...followed, ...formatFactsOf(stored.facts, shape, columns, values === undefined || values.format === 'bytes') }
   const earlierNames = read.leftOut.map(name => [name, earlierNamesOf(name, facts)] as const).filter(([, names]) => names.length > 0)
   return {
     ...read,
     facts,
     signs: { ...read.signs, keysHaveIds: read.signs.keysHaveIds || keysHaveIds },
     leftOut: [...read.leftOut, ...earlierNames.flatMap(([, names]) => names)],
-    isDoubtful,
+    isDoubtful: isDoubtful || keyIds === null,
     columns,
+    changesStored: changesStored(all) || all.some(({ field, from }) => from !== null && dropped.has(field.name)),
     lacksNotes: stored.notes !== null && noted === null,
     setAside: (path, ranges) => job.changes('setAside', { id, columns: fields, records, path, ranges }),
     async fold(storedRows, options) {

@@ -21,6 +21,8 @@ export interface Connector {
   snapshot?(source: Source): number
   /** Whether the only changes that share a position are the delete and the insert of a key change. */
   readonly hasExactPositions?: true
+  /** Whether neither its positions nor its times are in the order of the commits. */
+  readonly lacksCommitTimes?: true
   /** Whether a column keeps its place among the others for as long as it exists. */
   readonly keepsColumnOrder?: true
   /** Whether a boolean column is always sent as a boolean. MySQL's are sent as numbers in a snapshot. */
@@ -82,6 +84,7 @@ const oracle: Connector = {
   table: ['schema', 'table'],
   // Locks order the changes of a row as they order their commits, and `commit_scn` is optional.
   position: source => Number.parseFloat(textOf(source('scn'))),
+  lacksCommitTimes: true,
   placeholders: textOrBytes,
 }
 

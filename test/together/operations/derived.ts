@@ -4,6 +4,7 @@ import type { Derived, Topic } from '../model.ts'
 import { Violation } from '../run.ts'
 import type { Held, Run } from '../run.ts'
 import type { Operations } from './operation.ts'
+import { requestErasure } from './topics.ts'
 
 const TREE_MAX = 3
 
@@ -27,7 +28,7 @@ const changes: Readonly<Record<string, (run: Run, held: Held, one: Derived) => P
     const atMs = run.nowMs
     run.erasedRows.add(row.timestamp)
     const where = `n::BIGINT = ${/\d+/.exec(row.value!)![0]}`
-    const answer = await cluster.api<{ id: string; warnings: string[] }>('POST', `/topics/${one.name}/erasures`, { where })
+    const answer = await requestErasure(cluster, one.name, { where }, 'keep')
     if (!run.isDone('erase', answer) || answer.body.warnings.length > 0) return
     one.erasures.push({ id: answer.body.id, topic: one.name, atMs, records: new Set([row.timestamp]), followsLoss: false })
   },

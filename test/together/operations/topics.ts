@@ -1,7 +1,7 @@
 /** Operations that remove records or whole topics, and the one that brings a topic back. */
 import type { Cluster } from '../cluster.ts'
 import type { Kind } from '../messages.ts'
-import { age, newTopic, trim } from '../model.ts'
+import { age, hasCurrentTable, newTopic, trim } from '../model.ts'
 import type { Configs, Sent, Topic } from '../model.ts'
 import { Violation } from '../run.ts'
 import type { Held, Run } from '../run.ts'
@@ -62,7 +62,7 @@ export const topics: Operations = {
     },
   },
   erase: {
-    draw: draw => [draw.one('key', 'key', 'where'), draw.one('a', 'b', 'c', 'x')],
+    draw: draw => [draw.one('key', 'key', 'where', 'newest'), draw.one('a', 'b', 'c', 'x')],
     async run(run, held, by, letter) {
       const person = (run.silent = personOf(held.topic, letter))
       await run.writes.run(async () => undefined)
@@ -74,19 +74,44 @@ export const topics: Operations = {
   },
 }
 
-/** `by`: `key`, `where` for a condition on a field, or `whereKey` for one on the key, which matches deletes too. */
+/** Repeats a request that is refused for lack of a choice: with `earlier`, and with the derived topics that it cannot reach as exceptions. */
+export async function requestErasure(cluster: Cluster, name: string, condition: object, earlier: 'erase' | 'keep') {
+  for (let choices: { earlier?: string; except?: string[] } = {}; ;) {
+    const answer = await cluster.api<{ id: string; warnings: string[] }>('POST', `/topics/${name}/erasures`, { ...condition, ...choices })
+    const said = answer.isDone || answer.wasRepeated ? '' : JSON.stringify(answer.body)
+    const except = Array.from(said.matchAll(/--except '(.*?)'/g), ([, topic]) => topic!)
+    if (said.includes('--earlier')) choices = { ...choices, earlier }
+    else if (except.length > 0) choices = { ...choices, except: [...(choices.except ?? []), ...except] }
+    else return { ...answer, choices }
+  }
+}
+
+/**
+ * `by`: `key`, `where` for a condition on a field, `whereKey` for one on the key, which matches deletes too, or `newest` for only the last
+ * record, if that is no delete.
+ */
 async function erase(run: Run, { cluster, topic }: Held, person: string, by: string): Promise<void> {
   const isByKey = by === 'key'
   const isOfDatabase = topic.kind === 'debezium'
   const key = isOfDatabase ? JSON.stringify({ id: person }) : person
-  const where = by === 'whereKey' ? `hex("key") = hex('${key}')` : `${isOfDatabase ? 'after.note' : 'note'} LIKE 'note-${person}-%'`
-  const condition = isByKey ? { keys: [key] } : { where }
+  const history = topic.records.filter(record => record.person === person)
+  const last = history.findLast(({ gone }) => gone !== 'erased')
+  if (by === 'newest' && (last?.fields == null || last.gone !== null || history.some(({ isDoubtful }) => isDoubtful))) return
+  const prefix = isOfDatabase ? 'after.' : ''
+  const ofFields = by === 'newest' ? `${prefix}n::BIGINT = ${last!.fields!.n}` : `${prefix}note LIKE 'note-${person}-%'`
+  const condition = isByKey ? { keys: [key] } : { where: by === 'whereKey' ? `hex("key") = hex('${key}')` : ofFields }
   const atMs = run.nowMs
-  const answer = await cluster.api<{ id: string; warnings: string[] }>('POST', `/topics/${topic.name}/erasures`, condition)
-  const records = topic.records.filter(record => record.person === person && (by !== 'where' || record.fields !== null))
+  const { choices, ...answer } = await requestErasure(cluster, topic.name, condition, by === 'newest' ? 'keep' : 'erase')
+  const takesDeletes = by !== 'where' || choices.earlier !== undefined
+  const records = by === 'newest' ? [last!] : history.filter(({ fields }) => takesDeletes || fields !== null)
   const doubt = (): void => records.forEach(record => (record.isDoubtful = record.gone === null))
   if (!run.isDone('erase', answer)) return answer.wasRepeated ? doubt() : undefined
   age(topic, run.nowMs)
+  const stays = (record: Sent): boolean => record.key !== null && record.gone === null && record.mayLeave.length === 0
+  const hasStates = isOfDatabase || hasCurrentTable(topic) || topic.configs['cleanup.policy']!.includes('compact')
+  const revives = by === 'newest' && hasStates && stays(last!) && history.some(record => record !== last && stays(record))
+  if (revives && choices.earlier === undefined) throw new Violation('an erasure makes an earlier record current unasked', person)
+  if (isByKey && choices.earlier !== undefined) throw new Violation('an erasure by key is refused for earlier records', person)
   run.generations.set(person, run.nextNumber())
   const timestampsOf = (some: Sent[]): Set<number> => new Set(some.map(({ timestamp }) => timestamp))
   // The condition could not see the field in all records, and says so.

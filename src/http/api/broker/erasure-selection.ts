@@ -1,17 +1,23 @@
 /** Turns the condition of an erasure into the positions of its records. */
+import { withAllIds } from '../../../../storage/current/key-ids.ts'
+import { currentTableOf } from '../../../../storage/current/location.ts'
+import { envelopesOf } from '../../../../storage/current/envelopes.ts'
 import { factsOf } from '../../../../storage/current/table-format.ts'
 import { hasRepeatedFields } from '../../../../storage/delta/column-flaws.ts'
 import { isLasting } from '../../../../storage/delta/locate-files.ts'
 import { isAppendOnly, suspension } from '../../../../storage/delta/schema.ts'
 import type { TableState } from '../../../../storage/delta/table-state.ts'
-import { sparedGaps, sparingDeletes } from '../../../../storage/erasure/deletes.ts'
+import type { Ancestry } from '../../../../storage/erasure/ancestry.ts'
+import { earlierRecords } from '../../../../storage/erasure/deletes.ts'
+import type { ErasureOrder } from '../../../../storage/erasure/documents.ts'
 import { OMITTED_GAP, omitsFingerprints } from '../../../../storage/erasure/fingerprints.ts'
 import type { Selected } from '../../../../storage/erasure/fingerprints.ts'
 import { ErasureRefusedError } from '../../../../storage/erasure/failures.ts'
 import { RUNS_MAX, findKeys, flushAll, tooManyError, unplacedError } from '../../../../storage/erasure/selection.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
-import { countOf, positionsOf } from '../../../../storage/parquet/positions.ts'
+import { countOf, positionsOf, runsOf, union } from '../../../../storage/parquet/positions.ts'
 import type { Run } from '../../../../storage/parquet/positions.ts'
+import { hasItsKeys } from '../../../derive/erasures.ts'
 import { storedOf } from '../../../sql/changes/apply.ts'
 import type { Stored } from '../../../sql/changes/apply.ts'
 import { SqlError } from '../../../sql/errors.ts'
@@ -23,19 +29,22 @@ import { hasOnlyBytes, lackedColumns, placedRecords, placesOfKeys, storedRecords
 import { fieldsOf } from '../../../sql/tables.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
+import { hidingTopics } from '../derived/hidden-topics.ts'
+import { isCompacted } from '../derived/rules.ts'
+import { UnreachableRows } from '../derived/unreachable.ts'
 import { invalid } from '../kafka/calls.ts'
 import type { BrokerContext } from './context.ts'
 import { answerQuery, apiErrorOf } from './sql.ts'
 
-export interface Selection extends Selected {
+export interface Selection extends Selected, Pick<ErasureOrder, 'earlier' | 'revived'> {
   /** By partition, the offset below which the table had all committed records at the time of the selection. */
   readonly ends: readonly number[]
   readonly warnings: string[]
   /** Sentences for the receipt about what the selection may have missed. */
   readonly gaps: readonly string[]
-  /** Side effects in addition to those that every erasure has. */
-  readonly sideEffects: readonly string[]
 }
+
+type Request = Checked<'POST /topics/:topic/erasures'>
 
 interface Found {
   /** Whether the condition has seen the first value of a repeated field. */
@@ -49,8 +58,6 @@ interface Current {
   readonly stored: Stored
 }
 
-const FORGOTTEN_DELETES =
-  'The current-state table loses its record of past deletes, for all keys. If an older change arrives later, for example after a connector restart, the deleted row reappears until the delete is replayed too.'
 const STORED = 'bayou_stored'
 const schemas = new Map([
   ['topics', placedRecords],
@@ -58,20 +65,19 @@ const schemas = new Map([
 ])
 
 /** Throws ApiError, ErasureRefusedError, and the errors of the store and of tables. */
-export async function selectRecords(
-  topic: TopicRecord,
-  { keys: given, where }: Checked<'POST /topics/:topic/erasures'>,
-  context: BrokerContext,
-): Promise<Selection> {
-  const keys = given?.map(key => Uint8Array.from(typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64')))
-  if ((keys === undefined) === (where === undefined)) throw invalid('specify exactly one of "keys" and "where"')
+export async function selectRecords(topic: TopicRecord, request: Request, ancestry: Ancestry, context: BrokerContext): Promise<Selection> {
+  const { where } = request
+  const given = request.keys?.map(key => Uint8Array.from(typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64')))
+  if ((given === undefined) === (where === undefined)) throw invalid('specify exactly one of "keys" and "where"')
   const { parts, clock, signal } = context
   const ends = await flushAll(parts.broker.engine.shardNetwork.of({ id: null, topicId: topic.id }), topic.partitions, clock, signal)
   const table = await parts.tables.reader.open(topic, { flush: true, signal })
   const state = await table.read()
   const obstacle = isAppendOnly(state.metadata) ? 'it is append-only (delta.appendOnly)' : suspension(state.protocol, state.metadata)
   if (obstacle !== null) throw new ErasureRefusedError(`the table of ${topic.name} cannot be changed: ${obstacle}`)
-  const current = await currentTableOf(topic, context)
+  const current = await readCurrent(topic, context)
+  const keyIds = current?.stored.facts.keyIds
+  const keys = given?.flatMap(key => withAllIds(key, keyIds))
   const { runs, warnings, sawFirstValues } =
     where === undefined ? await withKeys(state, current, keys!, context) : await withCondition(topic, state, current, where, context)
   // Other Delta readers see the first value of a repeated field in the files of releases before 0.8.0, so that value counts too.
@@ -80,27 +86,81 @@ export async function selectRecords(
   const matched = positionsOf(runs.concat(byFirst))
   const onlyByFirst = hasFirstValues ? countOf(matched) - countOf(positionsOf(runs)) : 0
   // An erasure by key takes all rows of its keys.
-  const { positions, spared } =
+  const { positions, ...states } =
     where === undefined
-      ? { positions: matched, spared: 0 }
-      : await sparingDeletes(state, matched, { store: parts.tables.store, parquet: parts.parquet, signal }).catch(refuseUnreadable)
+      ? { positions: matched }
+      : await withEarlier(topic, { state, positions: matched }, { earlier: request.earlier, current, ancestry }, context)
+  await assertReachable(topic, request, ancestry, context)
   const gaps = [
-    ...sparedGaps(spared),
     warnings.length > 0 && 'Records that the condition could not see, as the warnings of its query say.',
     sawFirstValues === true && `Records in which the condition saw ${firstValueWords}, not the last.`,
     where !== undefined &&
       current?.stored.facts.isDatabase === true &&
       'Large values that a later change has left out, and that its row in the current-state table has taken over, unless the condition matches that row too.',
   ].filter(gap => gap !== false)
-  const told = [...new Set(warnings), ...sparedGaps(spared)]
+  const told = [...new Set(warnings)]
   if (onlyByFirst > 0)
     told.push(
       `The condition matches ${rowsText(onlyByFirst)} only on ${firstValueWords}, which an older release wrote to the column. The erasure includes them, although consumers use the last value.`,
     )
   const selected = { state, keys, positions }
   const omitted = omitsFingerprints(topic.id, selected) ? [`Not reached: ${OMITTED_GAP}`] : []
-  const sideEffects = current?.stored.facts.isDatabase === true && current.stored.notes !== null ? [FORGOTTEN_DELETES] : []
-  return { ...selected, ends, warnings: [...told, ...omitted], gaps, sideEffects }
+  return { ...selected, ends, warnings: [...told, ...omitted], gaps, ...states }
+}
+
+/** Applies the request's choice for the keys whose newest record matches. Refuses if it needs one and has none. */
+async function withEarlier(
+  topic: TopicRecord,
+  { state, positions }: Selected,
+  { earlier, current, ancestry }: Pick<Request, 'earlier'> & { readonly current: Current | null; readonly ancestry: Ancestry },
+  { parts, signal }: BrokerContext,
+): Promise<Pick<Selection, 'positions' | 'earlier' | 'revived'>> {
+  const withItsKeys = ancestry.withDescendants([topic]).filter(one => one.id === topic.id || hasItsKeys(one))
+  const hasStates =
+    current !== null ||
+    envelopesOf(state.metadata).length > 0 ||
+    withItsKeys.some(one => isCompacted(one, parts.broker.config) || currentTableOf(one) !== null)
+  const deps = { store: parts.tables.store, parquet: parts.parquet, signal, keyIds: current?.stored.facts.keyIds }
+  const older = await earlierRecords(state, positions, hasStates || earlier !== undefined ? 'all' : 'changes', deps).catch(refuseUnreadable)
+  if (older.size === 0) return { positions, earlier: earlier ?? (hasStates ? 'erase' : undefined) }
+  if (earlier === undefined)
+    throw new ApiError(
+      409,
+      'ERASURE_REFUSED',
+      `the condition matches the newest record of a key, but not all earlier ones (${countOf(older)} in all), so an earlier state would become current`,
+      'Add --earlier erase to erase these records too, as for a person, or --earlier keep to go back to that state, as after a bad event. In the API, set "earlier".',
+    )
+  const all = union([positions, older])
+  if ([...runsOf(all)].length > RUNS_MAX) throw tooManyError()
+  return earlier === 'erase' ? { positions: all, earlier } : { positions, earlier, revived: older }
+}
+
+async function assertReachable(
+  topic: TopicRecord,
+  { keys, except = [] }: Request,
+  ancestry: Ancestry,
+  context: BrokerContext,
+): Promise<void> {
+  const hide = hidingTopics(
+    ancestry.withDescendants([topic]).map(({ name }) => name),
+    context.caller,
+  )
+  const search = new UnreachableRows(ancestry, name => except.includes(hide(name)), context)
+  const found = await search.below(topic, keys !== undefined).catch((error: unknown) => {
+    throw error instanceof SqlError ? apiErrorOf(error) : error
+  })
+  if (found.length === 0) return
+  const flags = new Set(found.map(({ topic: name }) => `--except '${hide(name)}'`))
+  throw new ApiError(
+    409,
+    'ERASURE_REFUSED',
+    hide(
+      ['the erasure may leave rows of the same person in derived topics:', ...new Set(found.map(({ problem }) => `- ${problem}.`))].join(
+        '\n',
+      ),
+    ),
+    `For topics in which you have erased, or whose rows may stay, add ${[...flags].join(' ')}. In the API, list them in "except".`,
+  )
 }
 
 function refuseUnreadable(error: unknown): never {
@@ -111,7 +171,7 @@ function refuseUnreadable(error: unknown): never {
  * Returns the topic's current-state table, even if it is no longer updated. Each row stands for the record that it came from, which the
  * topic may no longer have.
  */
-async function currentTableOf(topic: TopicRecord, { parts }: BrokerContext): Promise<Current | null> {
+async function readCurrent(topic: TopicRecord, { parts }: BrokerContext): Promise<Current | null> {
   const state = (await parts.tables.reader.openCurrent(topic, true)?.readIfExists()) ?? null
   if (state === null || factsOf(state.metadata) === null) return null
   const stored = storedOf(state)

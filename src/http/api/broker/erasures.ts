@@ -44,7 +44,9 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
   'POST /topics/:topic/erasures/preview': (input, context) =>
     withApiErrors(async () => {
       const topic = await erasableTopic(input.topic, context)
-      const { positions, warnings, gaps, sideEffects: effects } = await selectRecords(topic, input, context)
+      const { tables, broker } = context.parts
+      const ancestry = await readAncestry(tables.store, broker.journal.state)
+      const { positions, warnings, gaps } = await selectRecords(topic, input, ancestry, context)
       const partitions = Array.from(positions, ([partition, bounds]) => ({
         partition,
         records: countOf(new Map([[partition, bounds]])),
@@ -52,21 +54,19 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
         lastOffset: bounds.at(-1)! - 1,
       }))
       const quarantined = (await quarantinedKeys(context.parts.tables.store, possibleShardIds(topic))).length
-      const { tables, broker } = context.parts
       const copies = await unreachedCopies(
         tables.store,
         broker.journal.state,
         { topic: topic.name, topicId: topic.id },
         context.clock.now(),
       )
-      const ancestry = await readAncestry(tables.store, broker.journal.state)
       const hide = hidingTopics(
         ancestry.withDescendants([topic]).map(({ name }) => name),
         context.caller,
       )
       const told = {
         warnings: [...warnings, ...copyWarnings(topic, context)],
-        sideEffects: [...sideEffects, ...effects, ...derivedEffects(topic, ancestry, context).map(hide)],
+        sideEffects: [...sideEffects, ...derivedEffects(topic, ancestry, context).map(hide)],
         notReached: [...gaps, ...copies.notReached, ...notesOf(unsearchedBy(topic.id, ancestry)).map(hide)],
       }
       return { records: countOf(positions), partitions, quarantined, ...told }
@@ -78,8 +78,8 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const { env, journal, log, announcer } = parts.broker
       const topic = await erasableTopic(input.topic, context)
       const requestedMs = Math.floor(env.clock.now())
-      const selection = await selectRecords(topic, input, context)
-      const { positions, ends, warnings } = selection
+      const selection = await selectRecords(topic, input, await readAncestry(parts.tables.store, journal.state), context)
+      const { positions, earlier, revived, ends, warnings } = selection
       const facts: ErasureFacts = {
         id: env.uuid(),
         topicId: topic.id,
@@ -96,7 +96,7 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const searchedMs = Math.floor(env.clock.now())
       const fingerprints = await leaveFingerprints(facts, selection, { store, env, parquet: parts.parquet, signal: context.signal })
       const place = { clusterId: journal.state.clusterId!, ...(isMirror(topic) && { link: topic.mirror.link }) }
-      await writeOrder(store, { ...facts, ...place, ends, positions, searchedMs, fingerprints, gaps: selection.gaps })
+      await writeOrder(store, { ...facts, ...place, ends, positions, earlier, revived, searchedMs, fingerprints, gaps: selection.gaps })
       const outcome = await appendChange(journal, env.clock, state => {
         const reason = obstacleIn(state, topic)
         return reason === null ? beginning(facts) : { kind: 'refused' as const, reason }
@@ -111,8 +111,7 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const { id, requestedBy: principal, condition, records } = facts
       log.info({ topic: topic.name, id, principal, condition, records }, 'erasure begun')
       await announcer.announce([])
-      const told = { warnings: [...warnings, ...copyWarnings(topic, context)], sideEffects: [...sideEffects, ...selection.sideEffects] }
-      return { ...shown(facts, followers, caller), ...told }
+      return { ...shown(facts, followers, caller), warnings: [...warnings, ...copyWarnings(topic, context)] }
     }),
 
   'GET /topics/:topic/erasures': ({ topic: name, limit }, context) =>

@@ -62,6 +62,7 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     'GET /topics/:topic/table/history': ofTable,
     'GET /topics/:topic/table/offsets': ofTable,
     'GET /topics/:topic/table/version': ofTable,
+    'POST /topics/:topic/table/accept': { acl: ({ topic }) => onTopic('ALTER_CONFIGS', topic), auditedAs: 'Accept' },
     'POST /sql': { acl: 'each', auditedAs: 'SQL' },
     'POST /sql/export': { acl: 'each', auditedAs: 'SQL' },
     'GET /sql/tables/:name': { ...ofTable, acl: 'each', auditedAs: 'SQL' },

@@ -17,10 +17,12 @@ import { windowRuleOf } from '../../../../storage/delta/window-rule.ts'
 import { bundlesOf } from '../../../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
+import { firstShardId } from '../../../../storage/journal/shards.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { runInSlices, mapInSteps } from '../../../../storage/tasks/time-slices.ts'
 import { failure } from '../../../calls/calls.ts'
 import { endpointForReaders } from '../../../config/store-settings.ts'
+import { onTopic } from '../../gate/caller.ts'
 import { joinedStatus } from '../../broker-source.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import type { TableStatus, TopicVersions, VersionOffsets } from '../../http-source.ts'
@@ -82,7 +84,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
   'GET /topics/:topic/table/credentials': withTopic(async ({ current }, record, context) => {
     const { tables, vendor } = context.parts
     const folder = current ? tables.reader.openCurrent(record)?.location : tables.reader.locationOf(record)
-    if (folder === undefined) throw invalid(`${record.name} has no current-state table: set bayou.current.table=true on it`)
+    if (folder === undefined) throw noCurrentTable(record)
     return await vendor.vend(record, folder, context)
   }),
 
@@ -123,6 +125,15 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
     const { version } = bodyOf(await ofOffset(await versionsOf(record, parts), partition, offset)) as { version: number }
     return { version }
   }),
+
+  'POST /topics/:topic/table/accept': withTopic(async (_, record, { parts, caller, signal }) => {
+    const { reader } = parts.tables
+    if (reader.openCurrent(record) === null) throw noCurrentTable(record)
+    await (await reader.open(record, { flush: true, signal })).readIfExists()
+    caller.noteChange(onTopic('ALTER_CONFIGS', record.name))
+    const shards = parts.broker.engine.shardNetwork.of({ id: null, topicId: record.id })
+    return { accepted: await shards.call(firstShardId(record.id), 'acceptFlaws', null) }
+  }),
 }
 
 /** Checks that the caller may see the topic, and turns failures of the store and the log into errors of the API. */
@@ -141,6 +152,10 @@ export function withTopic<In extends { readonly topic: string }, Out>(
       throw new ApiError(status, 'TABLE_NOT_READABLE', `the table of ${input.topic} cannot be read: ${error.message}`)
     }
   }
+}
+
+function noCurrentTable({ name }: TopicRecord): ApiError {
+  return invalid(`${name} has no current-state table: set bayou.current.table=true on it`)
 }
 
 function gone(topic: string): ApiError {

@@ -31,6 +31,17 @@ const request = z.strictObject({
     .refine(given => !given.includes('\0'), { error: 'must not contain NUL' })
     .optional()
     .describe('Erase the records that match this condition, in DuckDB SQL.'),
+  earlier: z
+    .enum(['erase', 'keep'])
+    .optional()
+    .describe(
+      'Required if `where` matches the current state of a key but not its earlier records. `erase` erases them too. `keep` makes the last of them current again.',
+    ),
+  except: z
+    .array(text.max(249))
+    .max(1000)
+    .optional()
+    .describe('Derived topics that may keep rows which the erasure cannot find. Without this, such a topic refuses the erasure.'),
 })
 
 const warnings = z

@@ -181,6 +181,13 @@ export const tableRoutes = {
     input: topic.extend({ partition: partition.default(0), offset }),
     output: z.object({ version }),
   },
+  'POST /topics/:topic/table/accept': {
+    id: 'acceptCurrentFlaws',
+    summary: 'Declare the present flaws of the current-state table to be false alarms, so that SQL and the catalog serve it again',
+    exposes: 'change',
+    input: topic,
+    output: z.object({ accepted: z.array(z.string()).describe('The flaws that no longer count. Later ones do.') }),
+  },
   'POST /attachments': {
     id: 'attachTable',
     summary: 'Attach an external Delta table as a topic',

@@ -29,10 +29,7 @@ import { Plan } from './plan.ts'
 
 /** The `place` numbers at which notes and stored rows begin. They cannot collide with those of records: a step has far fewer files. */
 const [NOTES, STORED] = [100_000 * FILE_PLACES, 100_001 * FILE_PLACES]
-/**
- * Maximum number of deletes in the notes. A late or repeated change brings back the row of an older, forgotten delete, until that delete is
- * sent again too (`ForgottenDeletes`).
- */
+/** Maximum number of deletes in the notes. `ForgottenDeletes` stands in for older ones. */
 const DELETES_MAX = 20_000
 /** If more changes than this would wait, none does: the topic is assumed to lack their earlier changes for good. */
 const WAITING_MAX = 50_000
