@@ -11,6 +11,7 @@ import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import type { TopicId } from '../../storage/types.ts'
 import { quirks } from '../server/client-quirks.ts'
 import type { RequestContext } from '../server/handler.ts'
+import { ownSoftware } from '../server/own-software.ts'
 import { answerInSlices } from './common/in-slices.ts'
 import type { ApiHandler } from './common/services.ts'
 
@@ -26,6 +27,7 @@ export const offsetFetch: ApiHandler<OffsetFetchRequest, OffsetFetchResponse> = 
   async handle(request, broker, context) {
     if (context.apiVersion >= MANY_GROUPS_SINCE) {
       const asked = new Set<string>()
+      const isOwn = context.clientSoftware.name === ownSoftware
       const groups = await answerInSlices(request.groups, broker.env.clock, async group => {
         const { groupId, topics, memberId, memberEpoch } = group
         // Otherwise a small request that repeats a group could cause a response of any size.
@@ -33,7 +35,7 @@ export const offsetFetch: ApiHandler<OffsetFetchRequest, OffsetFetchResponse> = 
         asked.add(groupId)
         const copying = broker.links.copyOffsets(groupId, topics)
         if (copying !== null) await copying
-        const reply = await broker.groups.offsets.fetch(groupId, topics, request.requireStable, { memberId, memberEpoch })
+        const reply = await broker.groups.offsets.fetch(groupId, topics, request.requireStable, { memberId, memberEpoch, isOwn })
         return { groupId, ...(reply.errorCode === KafkaError.NONE ? reply : failed(group, reply.errorCode, context)) }
       })
       return { groups }

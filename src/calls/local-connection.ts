@@ -5,7 +5,7 @@
 import { decodeResponseFrame, encodeRequestFrame } from '../../protocol/messages/header.ts'
 import type { Api } from '../../protocol/schema/api.ts'
 import type { Broker } from '../api/common/services.ts'
-import { ownSoftware } from '../front/own-software.ts'
+import { ownSoftware } from '../server/own-software.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Caller } from '../http/gate/caller.ts'
 import type { Dispatcher } from '../server/dispatch.ts'

@@ -1,6 +1,7 @@
 /** The state that the coordinator keeps for one group of any type. */
 import type { Timer } from '../../storage/env.ts'
 import type { Owner } from '../quotas/shares.ts'
+import type { Beginnings } from './beginnings.ts'
 import type { ConsumerGroup } from './consumer/types.ts'
 import type { RecordBytes } from '../internal-topics/record-codec.ts'
 import type { ManagedGroup } from './managed-group.ts'
@@ -30,6 +31,8 @@ export interface GroupEntry {
    */
   lost: boolean
   readonly offsets: OffsetTable
+  /** Null until consumers have got partitions from this coordinator. */
+  beginnings: Beginnings | null
   /**
    * Offsets are stored by topic name, and are moved to another name when their topic is deleted or undeleted (`offset-moves.ts`). This is
    * the list of topics (`topics.all()`) for which `offsets` last needed no move; null to check again.
@@ -63,6 +66,7 @@ export function newEntry(group: Group, offsets: OffsetTable): GroupEntry {
     consumerRecords: new ConsumerRecords(),
     lost: false,
     offsets,
+    beginnings: null,
     offsetsPlacedFor: null,
     movingOffsets: null,
     persisted: false,

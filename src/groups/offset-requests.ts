@@ -20,7 +20,8 @@ import type { GroupEntry } from './group-entry.ts'
 import type { GroupPartitions } from './group-partitions.ts'
 import { REWRITE_SHARE } from './offset-table.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
-import type { GroupCoordinatorOptions, GroupMetrics, LeadershipCheck, TopicIndex } from './ports.ts'
+import type { GroupCoordinatorOptions, GroupMetrics, LeadershipCheck, Place, TopicIndex } from './ports.ts'
+import { Beginnings } from './beginnings.ts'
 import { assignedPartitions, leftTopicsOf, recordsBehind, unassignedPartitions } from './progress.ts'
 import type { TopicProgress, TopicUse } from './progress.ts'
 import type { Producer } from './record-log.ts'
@@ -174,7 +175,10 @@ export class OffsetRequests {
     groupId: string,
     topics: readonly FetchTopic[] | null,
     requireStable: boolean,
-    member: { readonly memberId: string | null; readonly memberEpoch: number } = { memberId: null, memberEpoch: -1 },
+    member: { readonly memberId: string | null; readonly memberEpoch: number; readonly isOwn?: boolean } = {
+      memberId: null,
+      memberEpoch: -1,
+    },
   ): Promise<FetchReply> {
     if (!this.#loadedPartitions.mayHave(groupId)) {
       return { errorCode: KafkaError.NONE, topics: topics === null ? [] : await this.#someOffsets(undefined, topics, null) }
@@ -202,7 +206,35 @@ export class OffsetRequests {
     const replies = await this.#someOffsets(entry, topics, pending, inherited)
     if (inherited !== undefined && !(await resumeWithinLogs(groupId, inherited, this.#options)))
       return { errorCode: KafkaError.COORDINATOR_LOAD_IN_PROGRESS, topics: [] }
+    if (entry === undefined) return { errorCode: KafkaError.NONE, topics: replies }
+    if (member.isOwn === true) return { errorCode: KafkaError.NONE, topics: replies.map(topic => this.#withBeginnings(entry, topic)) }
+    // A member of the consumer protocol names itself, and asks only for partitions that it has just got.
+    if (consumer !== null && member.memberId) (entry.beginnings ??= new Beginnings()).rebalanced()
+    await entry.beginnings?.watch(this.#uncommittedOf(entry, replies), this.#options)
     return { errorCode: KafkaError.NONE, topics: replies }
+  }
+
+  /** Only for the HTTP API and the command line: the metadata of a partition without a commit is the end at which the group began. */
+  #withBeginnings({ beginnings }: GroupEntry, topic: FetchTopicReply): FetchTopicReply {
+    const topicId = this.#resolve(topic)?.id
+    const told = (one: FetchPartitionReply): FetchPartitionReply =>
+      one.committedOffset >= 0 ? one : { ...one, metadata: String((topicId && beginnings?.of(topicId, one.partitionIndex)) ?? '') }
+    return { ...topic, partitions: topic.partitions.map(told) }
+  }
+
+  /** The partitions of a reply that have no commit and are assigned. */
+  #uncommittedOf(entry: GroupEntry, replies: readonly FetchTopicReply[]): Place[] {
+    const isUncommitted = ({ committedOffset, errorCode }: FetchPartitionReply): boolean =>
+      committedOffset < 0 && errorCode === KafkaError.NONE
+    const lacking = replies.filter(({ partitions }) => partitions.some(isUncommitted))
+    const assigned = lacking.length === 0 ? null : assignedPartitions(entry, this.#options.topics)
+    return lacking.flatMap(topic => {
+      const topicId = this.#resolve(topic)?.id
+      if (topicId === undefined) return []
+      const held = new Set(assigned?.get(topicId))
+      const partitions = topic.partitions.filter(one => held.has(one.partitionIndex) && isUncommitted(one))
+      return partitions.map(({ partitionIndex }) => ({ topicId, partition: partitionIndex }))
+    })
   }
 
   /**
@@ -495,7 +527,14 @@ export class OffsetRequests {
     }
     for (const [topicId, offsets] of byTopic)
       if (offsets.size > 0)
-        yield { groupId: entry.group.id, topicId, use: useOf(topicId), offsets, committedMs: times.get(topicId) ?? new Map() }
+        yield {
+          groupId: entry.group.id,
+          topicId,
+          use: useOf(topicId),
+          offsets,
+          committedMs: times.get(topicId) ?? new Map(),
+          beginnings: entry.beginnings,
+        }
   }
 
   #allOffsets(entry: GroupEntry | undefined, pending: PendingOffsets | null): FetchTopicReply[] {

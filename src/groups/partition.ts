@@ -5,6 +5,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { assertNever } from '../../storage/types.ts'
+import { Beginnings } from './beginnings.ts'
 import type { Clock, Env } from '../../storage/env.ts'
 import type { PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
 import type { Owner } from '../quotas/shares.ts'
@@ -623,6 +624,7 @@ export class GroupPartition {
       case 'persist':
         return this.#persist(entry, effect.value, effect.purpose)
       case 'note':
+        if (effect.text === 'stable') (entry.beginnings ??= new Beginnings()).rebalanced()
         return this.#note(entry.group, effect)
       default:
         return assertNever(effect)

@@ -59,9 +59,21 @@ export interface LeadershipCheck {
   confirm(partition: number): Promise<number> | null
 }
 
+export interface Place {
+  readonly topicId: TopicId
+  readonly partition: number
+}
+
+/** How often consumers have fetched the start of a log, and where it ends. */
+export interface StartReads {
+  readonly count: number
+  readonly end: number
+}
+
 /** Asks the leaders of partitions about their logs. The results lack the partitions whose leader has not told. */
 export interface TopicLogs {
-  startsOf<P extends { readonly topicId: TopicId; readonly partition: number }>(places: readonly P[]): Promise<ReadonlyMap<P, number>>
+  startsOf<P extends Place>(places: readonly P[]): Promise<ReadonlyMap<P, number>>
+  startReadsOf(places: readonly Place[]): Promise<ReadonlyMap<Place, StartReads>>
   boundsOf(
     topicIds: ReadonlySet<TopicId>,
   ): Promise<{ of(topicId: TopicId, partition: number): { readonly logStartOffset: number; readonly highWatermark: number } | null }>

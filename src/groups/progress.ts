@@ -1,6 +1,7 @@
 /** How far a group has got in each topic that it reads, for its lag. */
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import type { TopicId } from '../../storage/types.ts'
+import type { Beginnings } from './beginnings.ts'
 import { CONSUMER_PROTOCOL_TYPE, decodeAssignment } from './classic/consumer-protocol.ts'
 import { subscribedTopicsOf } from './classic/subscription.ts'
 import { subscribesTo } from './consumer/consumer-group.ts'
@@ -25,6 +26,7 @@ export interface TopicProgress {
   readonly offsets: ReadonlyMap<number, number | null>
   /** By partition: the time of the last commit, in Unix milliseconds. */
   readonly committedMs: ReadonlyMap<number, number>
+  readonly beginnings: Pick<Beginnings, 'of'> | null
 }
 
 /** The records of a log that a group with this committed offset has yet to read. */

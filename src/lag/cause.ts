@@ -1,6 +1,7 @@
 /** The one rule that names why a group is behind in a topic, for the metrics, the API and the doctor. */
 import type { TopicUse } from '../groups/progress.ts'
 import type { LagCause } from '../http/api/contract/groups.ts'
+import { partitionsText } from './partial-commits.ts'
 import type { Position } from './position.ts'
 
 /** The default of `max.poll.interval.ms`: a healthy consumer may work on one batch for so long. */
@@ -30,6 +31,9 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
   const where = (one: Position): string => `offset ${one.nextOffset} of partition ${one.partition} of ${topic} for ${minutes(one)}`
   const stalled = isDerived ? [] : longestFirst.filter(one => !one.isAtOpenTransaction && one.stalledMs(nowMs) >= STALL_MS)
   const [stuck] = stalled
+  const isUnread = ({ seen }: Position): boolean => seen.offset === null && !seen.isAssigned
+  const unread = isDerived ? [] : longestFirst.filter(isUnread)
+  const inUnread = `${unread.reduce((sum, { seen }) => sum + seen.records, 0)} records in ${partitionsText(unread.map(one => one.partition).sort((a, b) => a - b))} of ${topic}`
   const records = positions.reduce((sum, { seen }) => sum + seen.records, 0)
   if (longestFirst.length > 0 && use === 'not-subscribed') {
     const message = `The group has committed offsets for ${topic}, but none of its members subscribes to that topic.`
@@ -53,11 +57,12 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
       'Start its consumers, unless they only run occasionally. If the group is no longer needed, delete it with bayou groups delete.'
     return { kind: 'no-member', topic, message, advice, isFault: false }
   }
-  if (stuck !== undefined && hasCommit) {
-    const message = `The group has been stuck at ${where(stuck)}.${stalled.length > 1 ? ` In total, ${stalled.length} partitions are stuck.` : ''}`
+  const [hung, ...others] = stalled.filter(one => !isUnread(one))
+  if (hung !== undefined && hasCommit) {
+    const message = `The group has been stuck at ${where(hung)}.${others.length > 0 ? ` In total, ${others.length + 1} partitions are stuck.` : ''}`
     const advice =
       'Check the log of the consumer that is assigned this partition, and restart it if it is hung. To skip a record that it cannot process, stop the ' +
-      `consumers and run bayou groups reset GROUP --topic ${topic} --partition ${stuck.partition} --to ${stuck.nextOffset + 1}.`
+      `consumers and run bayou groups reset GROUP --topic ${topic} --partition ${hung.partition} --to ${hung.nextOffset + 1}.`
     return { kind: 'stuck-partition', topic, message, advice, isFault: true }
   }
   const blocked = longestFirst.find(one => one.isAtOpenTransaction && one.stalledMs(nowMs) >= TRANSACTION_MS)
@@ -70,6 +75,21 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
       message: `An open transaction has blocked the group at ${where(blocked)}.`,
       advice,
       isFault: true,
+    }
+  }
+  if (unread.length > 0 && use === 'assigned') {
+    const advice =
+      'Consumers notice added partitions within five minutes by default. To assign them now, restart a consumer. It reads the waiting records only with fromBeginning: true or auto.offset.reset=earliest.'
+    return { kind: 'not-assigned', topic, message: `No member is assigned the ${inUnread}.`, advice, isFault: stalled.some(isUnread) }
+  }
+  if (unread.length > 0 && members === 0 && positions.every(one => isUnread(one) || (one.ageMs(nowMs) ?? 0) < STALL_MS)) {
+    const advice = 'This is normal if its consumers have just stopped, or assign themselves only the other partitions.'
+    return {
+      kind: 'no-commit',
+      topic,
+      message: `The group has no members, and no committed offset for the ${inUnread}.`,
+      advice,
+      isFault: false,
     }
   }
   if (!hasCommit && hasStoodStill && records > 0) {

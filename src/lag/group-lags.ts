@@ -34,7 +34,7 @@ import type { Answer, Question } from './record-times.ts'
 const REUSE_FACTOR = 10
 const REUSE_MS_MAX = 10_000
 /** As JSON, so many fit into a string of the protocol. */
-const QUESTIONS_PER_REQUEST = 400
+export const QUESTIONS_PER_REQUEST = 400
 
 export interface LagSources extends ShareCluster {
   readonly config: Config
@@ -74,7 +74,10 @@ interface Progress {
   readonly groupId: string
   readonly topicId: TopicId
   readonly use: TopicUse
-  readonly partitions: readonly (Pick<Observation, 'offset' | 'committedMs'> & { partition: number; lagIn: (log: Bounds) => number })[]
+  readonly partitions: readonly (Pick<Observation, 'offset' | 'beganAt' | 'committedMs' | 'isAssigned'> & {
+    partition: number
+    lagIn: (log: Bounds) => number
+  })[]
 }
 
 interface MeasuredTopic {
@@ -163,11 +166,11 @@ export class GroupLags {
       const activeMs = members === 0 ? partitions.reduce((ms, one) => Math.max(ms, one.committedMs ?? 0), before?.activeMs ?? 0) : nowMs
       const restedMs = before?.members === 0 && members !== 0 ? nowMs - before.activeMs : 0
       const reader = { group, topic, members, use, activeMs, positions: new Map<number, Position>() }
-      for (const { partition, offset, committedMs, lagIn } of partitions) {
+      for (const { partition, lagIn, ...progress } of partitions) {
         const log = topic.bounds.of(topicId, partition)
         if (log === null) break
         const { logStartOffset, highWatermark } = log
-        const seen = { offset, committedMs, isAssigned: use === 'assigned', records: lagIn(log), logStartOffset, highWatermark }
+        const seen = { ...progress, records: lagIn(log), logStartOffset, highWatermark }
         const position = before?.positions.get(partition) ?? new Position(partition, seen, nowMs)
         position.observe(seen, nowMs)
         position.returnAfter(restedMs, nowMs)
@@ -270,14 +273,21 @@ async function refreshAttached(sources: LagSources, topicId: TopicId): Promise<v
   await sources.topics.partition(topicId, 0)?.refresh?.()
 }
 
-function* progressOf({ groups, shares }: LagSources): Generator<Progress, void> {
-  for (const { groupId, topicId, use, offsets, committedMs } of groups.offsets.progress()) {
-    const partitions = Array.from(offsets, ([partition, offset]) => ({
-      partition,
-      offset,
-      committedMs: committedMs.get(partition) ?? null,
-      lagIn: (log: Bounds) => recordsBehind(offset, log),
-    }))
+/** A group has all partitions of its topics, except that of a derived topic, which does not begin at a commit. */
+function* progressOf({ groups, shares, topics }: LagSources): Generator<Progress, void> {
+  for (const { groupId, topicId, use, offsets, committedMs, beginnings } of groups.offsets.progress()) {
+    const all = topicOfDerivedId(groupId) === null ? Array(topics.byId(topicId)?.partitions ?? 0).keys() : offsets.keys()
+    const partitions = Array.from(all, partition => {
+      const [offset, beganAt] = [offsets.get(partition) ?? null, beginnings?.of(topicId, partition) ?? 0]
+      return {
+        partition,
+        offset,
+        beganAt,
+        committedMs: committedMs.get(partition) ?? null,
+        isAssigned: use === 'assigned' && offsets.has(partition),
+        lagIn: (log: Bounds) => recordsBehind(offset ?? beganAt, log),
+      }
+    })
     yield { groupId, topicId, use, partitions }
   }
   for (const [groupId, ofGroup] of shares.groups()) {
@@ -285,7 +295,9 @@ function* progressOf({ groups, shares }: LagSources): Generator<Progress, void> 
       const partitions = ofTopic.map(({ key, deliveries }) => ({
         partition: key.partition,
         offset: deliveries.startOffset,
+        beganAt: 0,
         committedMs: null,
+        isAssigned: false,
         lagIn: (log: Bounds) => deliveries.lag(log.highWatermark) - deliveries.lag(log.logStartOffset),
       }))
       yield { groupId, topicId, use: 'unknown', partitions }

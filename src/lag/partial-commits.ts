@@ -4,13 +4,16 @@ const LISTED_MAX = 10
 
 /** `uncommitted` are the partitions without a commit. */
 export function partialCommits(topic: string, uncommitted: readonly number[]): { message: string; advice: string } {
-  const more = uncommitted.length - LISTED_MAX
-  const listed = uncommitted.slice(0, LISTED_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
   return {
     message:
-      `The group has committed offsets for ${topic}, but not for ${uncommitted.length === 1 ? 'partition' : 'partitions'} ${listed}. ` +
+      `The group has committed offsets for ${topic}, but not for ${partitionsText(uncommitted)}. ` +
       'With the default settings of kafkajs and other clients, a restart skips any records that arrive in such a partition while no consumer is running.',
     advice:
       'To avoid missing records, subscribe with fromBeginning: true, or set auto.offset.reset=earliest. If the consumers already do this, no action is needed.',
   }
+}
+
+export function partitionsText(partitions: readonly number[]): string {
+  const more = partitions.length - LISTED_MAX
+  return `partition${partitions.length === 1 ? '' : 's'} ${partitions.slice(0, LISTED_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }

@@ -10,8 +10,10 @@ const SHORT_REST_MS = 60_000
 export interface Observation {
   /** Null if nothing is committed. */
   readonly offset: number | null
+  /** Without a commit, the group has no use for the records before this offset. */
+  readonly beganAt: number
   readonly committedMs: number | null
-  /** Whether a member reads the topic. */
+  /** Whether a member reads the partition. */
   readonly isAssigned: boolean
   readonly records: number
   readonly logStartOffset: number
@@ -48,13 +50,13 @@ export class Position {
 
   observe(seen: Observation, nowMs: number): void {
     const { offset, logStartOffset } = seen
-    if (offset !== this.seen.offset) {
+    if (offset !== this.seen.offset || seen.beganAt !== this.seen.beganAt) {
       this.movedMs = Math.min(nowMs, seen.committedMs ?? nowMs)
       this.#next = null
       this.#emptyTo = 0
       this.#hasReturned = false
     }
-    // A consumer without a commit may have begun at the end, so only the records that arrive later are known to wait for it.
+    // A consumer without a commit may have begun at the end under another coordinator, so only the records that arrive later are known to wait for it.
     if (offset === null && seen.isAssigned && !this.#wasAssigned) {
       this.#next = this.#lastAgeMs = null
       this.#emptyTo = seen.highWatermark
@@ -86,7 +88,7 @@ export class Position {
   }
 
   get nextOffset(): number {
-    return this.#next?.offset ?? Math.max(this.seen.offset ?? 0, this.seen.logStartOffset, this.#emptyTo)
+    return this.#next?.offset ?? Math.max(this.seen.offset ?? this.seen.beganAt, this.seen.logStartOffset, this.#emptyTo)
   }
 
   /** A group that has committed beyond the start of an open transaction reads uncommitted records, and does not wait for it. */

@@ -6,6 +6,8 @@ import type { TimedOffset } from '../../storage/parquet/time-query.ts'
 import { isOwnDataFile } from '../../storage/paths.ts'
 import { PacedTasks } from '../../storage/tasks/paced-tasks.ts'
 import type { TopicId } from '../../storage/types.ts'
+import { startReadsOf } from '../fetch/start-reads.ts'
+import type { StartReads } from '../groups/ports.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Topics } from '../topics/topics.ts'
 
@@ -16,7 +18,7 @@ const SEARCHES_AT_ONCE = 16
 /** Every record waits for its flush, so a shorter lateness is not reported. */
 const LATE_MS_MIN = 3_600_000
 
-/** Without an offset, only `openOffset` is wanted. */
+/** Without an offset, the record is not searched. */
 export type Question = readonly [topicId: TopicId, partition: number, fromOffset: number | null]
 
 export interface Answer {
@@ -26,6 +28,8 @@ export interface Answer {
   readonly next?: TimedOffset | 'none' | 'failed'
   /** How long after the timestamp of `next` its retention began to count, as for loaded history. */
   readonly lateMs?: number
+  /** Only without an offset in the question. A broker of 0.10.0 does not send it. */
+  readonly startReads?: StartReads
 }
 
 export interface RecordTimesDeps {
@@ -63,8 +67,9 @@ export class RecordTimes {
     const log = this.#deps.topics.partition(topicId, partition)
     if (log === null) return null
     const openOffset = log.lastStableOffset < log.highWatermark ? log.lastStableOffset : null
+    if (fromOffset === null) return { openOffset, startReads: { count: startReadsOf(log), end: log.highWatermark } }
     // A mirror may not have copied the record yet.
-    if (fromOffset === null || fromOffset >= log.highWatermark) return { openOffset }
+    if (fromOffset >= log.highWatermark) return { openOffset }
     try {
       const search = log.firstRecordFrom?.(fromOffset, () => this.#takeSearch())
       if (!search) return { openOffset }

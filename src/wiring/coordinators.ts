@@ -25,6 +25,7 @@ import type { DeliveryOptions } from '../share/ports.ts'
 import { remoteLeaderOf } from '../share/topic-leaders.ts'
 import { TransactionCoordinator } from '../transactions/coordinator.ts'
 import { clusterTargets } from '../transactions/remote-markers.ts'
+import { startReadsFrom } from './open-lags.ts'
 
 type Services =
   | 'config'
@@ -115,6 +116,7 @@ function newCoordinators(
     },
     logs: {
       startsOf: places => logStartsOf(deps, places),
+      startReadsOf: startReadsFrom(deps),
       async boundsOf(topicIds) {
         const bounds = new LogBounds(deps, 'in memory')
         await bounds.load(topicIds)

@@ -8,7 +8,7 @@ import { ShareGroupHeartbeat } from '../../protocol/messages/76-share-group-hear
 import { StreamsGroupHeartbeat } from '../../protocol/messages/88-streams-group-heartbeat.ts'
 import type { Input } from '../../src/http/api/contract/routes.ts'
 import { kafkaApi } from '../../src/http/api/kafka/api.ts'
-import { ownSoftware } from '../../src/front/own-software.ts'
+import { ownSoftware } from '../../src/server/own-software.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WaitingConsumers } from '../../src/cost/waiting-consumers.ts'
-import { ownSoftware } from '../../src/front/own-software.ts'
+import { ownSoftware } from '../../src/server/own-software.ts'
 
 const kafkajs = {
   clientId: 'kafkajs',

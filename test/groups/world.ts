@@ -232,6 +232,7 @@ export class World {
       },
       logs: {
         startsOf: async places => new Map(this.bounds === null ? [] : places.map(place => [place, this.bounds!.logStartOffset])),
+        startReadsOf: async () => new Map(),
         boundsOf: async () => ({ of: () => this.bounds }),
       },
       groupConfig: (groupId, name) => this.own.get(`${groupId} ${name}`) ?? groupConfigOf(name, {}, defaultConfig()),

@@ -80,7 +80,7 @@ test('the coordinator alone shows the lag in a topic with two leaders, also afte
   await cluster.move(internalBundle, first)
 })
 
-test('assigned partitions without a commit count from their start, in the metric and in the API', async () => {
+test('partitions without a commit count from their start, assigned or not, in the metric and in the API', async () => {
   const [name, classic, consumer] = [freshName(), freshName('group'), freshName('group')]
   await cluster.createTopic(name, second, 3)
   for (const [partition, count] of [10, 200, 3000].entries()) await produceOk(toSecond, { name }, records(count), { partition })
@@ -98,7 +98,7 @@ test('assigned partitions without a commit count from their start, in the metric
     return reply.assignment?.topicPartitions.length === 1
   })
   for (const [group, expected] of [
-    [classic, 7 + 150],
+    [classic, 7 + 150 + 3000],
     [consumer, 10 + 150 + 3000],
   ] as const) {
     await showsLag(group, [lag(0, group, name, expected)])

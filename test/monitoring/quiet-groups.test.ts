@@ -1,6 +1,7 @@
 /** The lag and its cause for groups that are healthy, and for the faults that look like them. */
 import assert from 'node:assert/strict'
 import { after, mock, test } from 'node:test'
+import { Kafka, logLevel } from 'kafkajs'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
 import { SyncGroup } from '../../protocol/messages/14-sync-group.ts'
@@ -200,4 +201,52 @@ test('loaded history nears its retention by its arrival, not by its timestamps',
   assert.deepEqual([Math.round(Number(first.seconds) / 86_400), Number(first.ratio) < 0.01], [300, true])
   aheadMs += 6 * DAY_MS
   assert.equal(Number((await shown('loader', 'history')).ratio).toFixed(2), '0.86')
+})
+
+test('partitions without a commit count from where kafkajs began, in the metrics, the API and the command line', async t => {
+  aheadMs = 0
+  await cluster.createTopic('parcels', broker, 2)
+  for (const partition of [0, 1]) await write('parcels', DAY_MS, partition)
+  await topicWithOldRecords('poison')
+  const kafka = new Kafka({ brokers: [broker.address], logLevel: logLevel.NOTHING })
+  const hang = Promise.withResolvers<void>()
+  const [atEnd, hung] = [
+    kafka.consumer({ groupId: 'at-end', maxWaitTimeInMs: 100 }),
+    kafka.consumer({ groupId: 'hung', maxWaitTimeInMs: 100 }),
+  ]
+  t.after(() => (hang.resolve(), Promise.all([atEnd.disconnect(), hung.disconnect()])))
+  await hung.subscribe({ topic: 'poison', fromBeginning: true })
+  await hung.run({ eachMessage: () => hang.promise })
+  await atEnd.subscribe({ topic: 'parcels' })
+  await atEnd.run({ eachMessage: async () => {} })
+  const lagOf = async (group: string) => (await api.call('GET /groups/:group', { group })).lag
+  const both = async (group: string, topic: string) => [await lagOf(group), Number((await shown(group, topic)).records)]
+  await eventually('no lag of old records', async () => (await lagOf('at-end')) === 0)
+  assert.deepEqual(await both('at-end', 'parcels'), [0, 0])
+  assert.deepEqual(await both('hung', 'poison'), [2, 2])
+
+  await write('parcels')
+  await eventually('a commit', async () => (await api.call('GET /groups/:group', { group: 'at-end' })).partitions[0]!.offset === 4)
+  await api.call('POST /topics/:topic/partitions', { topic: 'parcels', partitions: 3 })
+  await eventually('the new partition', () => broker.services.topics.partition(broker.services.topics.byName('parcels')!.id, 2) !== null)
+  await write('parcels', 0, 2)
+  assert.deepEqual(await both('at-end', 'parcels'), [2, 2])
+  const added = await shown('at-end', 'parcels')
+  assert.deepEqual([added.cause, added.severity], ['not-assigned', 'info'])
+
+  await atEnd.disconnect()
+  await write('parcels', 0, 1)
+  assert.deepEqual(await both('at-end', 'parcels'), [4, 4])
+  assert.match((await bayou({ BAYOU_BROKER: broker.address }, 'groups describe at-end')).out, /^Lag +4$/m)
+})
+
+test('a consumer that assigns itself one partition raises no alert for the others', async () => {
+  await cluster.createTopic('shared', broker, 2)
+  for (const offset of [2, 4]) {
+    aheadMs += 600_000
+    for (const partition of [0, 1]) await write('shared', 0, partition)
+    await commit('own-choice', 'shared', offset)
+    const { records, cause, severity } = await shown('own-choice', 'shared')
+    assert.deepEqual([records, cause, severity], [String(offset), 'no-commit', 'info'])
+  }
 })

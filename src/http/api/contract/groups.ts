@@ -32,7 +32,10 @@ const partitionLag = z.object({
   offset: offset.nullable().describe('The committed offset, or the start offset of a share group; null if there is none.'),
   startOffset: offset.nullable(),
   endOffset: offset.nullable(),
-  lag: z.int().nullable().describe('End offset minus the committed offset, or minus `startOffset` if nothing is committed.'),
+  lag: z
+    .int()
+    .nullable()
+    .describe('End offset minus the committed offset. Without a commit, the records since the offset at which the group began.'),
   lagSeconds: z
     .number()
     .nullable()

@@ -10,7 +10,7 @@ import { compareText } from './calls.ts'
 import type { Context } from './calls.ts'
 import { GROUPS_PER_REQUEST } from './group-members.ts'
 import type { DescribedGroup, ListedGroup } from './group-members.ts'
-import { keyOf, knownBoundsOf, knownTopics, ledPlacesOf, operationsIn, placesOf, within } from './partitions.ts'
+import { byTopic, keyOf, knownBoundsOf, knownTopics, ledPlacesOf, operationsIn, placesOf, within } from './partitions.ts'
 import type { Place } from './partitions.ts'
 import { Scan } from './scan.ts'
 
@@ -22,6 +22,7 @@ export interface GroupOffset extends Place {
 
 /** Time limit for finding the age of each partition's next record, which needs a read, possibly from the store. No read begins later. */
 const AGES_MS = 2000
+export const PARTITIONS_PER_REQUEST = 5000
 
 /** Returns the committed offsets by group id. */
 export async function offsetsOfGroups(context: Context, listed: readonly ListedGroup[]): Promise<Map<string, GroupOffset[]>> {
@@ -59,63 +60,71 @@ export async function offsetsOfGroups(context: Context, listed: readonly ListedG
   return found
 }
 
-/** For each group, the partitions that are assigned or have an offset, optionally of one topic. `lagSeconds` is left null. */
+/** Share groups and derived topics do not begin at a commit. */
+const beginsAtCommit = ({ id, type }: ListedGroup): boolean => type !== 'share' && topicOfDerivedId(id) === null
+
+/** For each group, the partitions of the topics in which it has an offset or an assignment. `lagSeconds` is left null. */
 export async function lagsOf(context: Context, groups: readonly DescribedGroup[], onlyTopic?: string): Promise<PartitionLag[][]> {
   const offsets = await offsetsOfGroups(context, groups)
+  const namesOf = ({ id, members }: DescribedGroup): Set<string> => {
+    const used = [...(offsets.get(id) ?? []), ...members.flatMap(({ assignment }) => assignment)]
+    return new Set(used.map(({ topic }) => topic).filter(topic => topic === (onlyTopic ?? topic)))
+  }
+  const known = await knownTopics(context, new Set(groups.flatMap(group => [...namesOf(group)])))
+  const places = new Map(known.map(topic => [topic.name!, placesOf(topic)]))
+  const bounds = await knownBoundsOf(context, known.flatMap(ledPlacesOf))
   const timeSlice = new TimeSlice(context.clock)
   const lags: PartitionLag[][] = []
-  for (const { id, members } of groups) {
+  for (const group of groups) {
     const rows = new Map<string, PartitionLag>()
     const rowOf = ({ topic, partition }: Place): PartitionLag => {
       const key = keyOf({ topic, partition })
+      const { start: startOffset = null, end: endOffset = null } = bounds.get(key) ?? {}
       if (!rows.has(key))
-        rows.set(key, { topic, partition, offset: null, startOffset: null, endOffset: null, lag: null, lagSeconds: null, member: null })
+        rows.set(key, { topic, partition, offset: null, startOffset, endOffset, lag: null, lagSeconds: null, member: null })
       return rows.get(key)!
     }
-    for (const committed of offsets.get(id) ?? []) Object.assign(rowOf(committed), committed)
-    for (const member of members) {
+    for (const committed of offsets.get(group.id) ?? []) Object.assign(rowOf(committed), committed)
+    for (const member of group.members) {
       for (const { topic, partitions } of member.assignment)
         for (const partition of partitions) rowOf({ topic, partition }).member = member.id
     }
+    if (beginsAtCommit(group)) for (const topic of namesOf(group)) places.get(topic)?.forEach(rowOf)
     const wanted = [...rows.values()].filter(({ topic }) => topic === (onlyTopic ?? topic))
+    const unread = wanted.filter(({ offset, startOffset, endOffset }) => offset === null && startOffset !== endOffset)
+    const beginnings = await beginningsOf(context, group.id, beginsAtCommit(group) ? unread : [])
+    for (const row of wanted) {
+      const found = bounds.get(keyOf(row))
+      // Share groups get an offset at their first fetch, by default at the end.
+      if (found !== undefined && (row.offset !== null || group.type !== 'share'))
+        row.lag ??= found.end - within(found, row.offset ?? beginnings.get(keyOf(row)) ?? 0)
+    }
     lags.push(wanted.toSorted((a, b) => compareText(a.topic, b.topic) || a.partition - b.partition))
     if (timeSlice.isOver) await timeSlice.next()
-  }
-  const all = lags.flat()
-  const ofShareGroups = new Set(lags.filter((_, index) => groups[index]!.type === 'share').flat())
-  const used = new Set(all.map(keyOf))
-  const topics = await knownTopics(
-    context,
-    all.map(({ topic }) => topic),
-  )
-  const places = topics.flatMap(ledPlacesOf).filter(place => used.has(keyOf(place)))
-  const bounds = await knownBoundsOf(context, places)
-  for (const row of all) {
-    if (timeSlice.isOver) await timeSlice.next()
-    const found = bounds.get(keyOf(row))
-    if (found === undefined) continue
-    row.startOffset = found.start
-    row.endOffset = found.end
-    // Without a committed offset, all records count as lag. Share groups are exempt: they get an offset at their first fetch, by default at
-    // the end.
-    if (row.offset !== null || !ofShareGroups.has(row)) row.lag ??= found.end - within(found, row.offset ?? found.start)
   }
   return lags
 }
 
-/** Leaves out the topics that the members have left. Share groups and derived topics do not begin at a commit. */
-export async function uncommittedOf(
-  context: Context,
-  { id, type, members }: DescribedGroup,
-  rows: readonly PartitionLag[],
-): Promise<NonNullable<GroupDetail['uncommitted']>> {
-  if (type === 'share' || topicOfDerivedId(id) !== null) return []
-  const assigned = new Set(members.flatMap(({ assignment }) => assignment.map(({ topic }) => topic)))
-  const committed = rows.filter(({ topic, offset }) => offset !== null && (assigned.size === 0 || assigned.has(topic)))
-  const keys = new Set(committed.map(keyOf))
-  return (await knownTopics(context, new Set(committed.map(({ topic }) => topic)))).flatMap(topic => {
-    const partitions = placesOf(topic).flatMap(place => (keys.has(keyOf(place)) ? [] : [place.partition]))
-    return partitions.length === 0 ? [] : [{ topic: topic.name!, partitions }]
+/** By the key of each partition without a commit, the offset before which the group has no use for its records. */
+async function beginningsOf(context: Context, groupId: string, places: readonly Place[]): Promise<Map<string, number>> {
+  const found = new Map<string, number>()
+  for (const some of inChunks(places, PARTITIONS_PER_REQUEST)) {
+    const topics = byTopic(some, ({ partition }) => partition).map(({ name, partitions }) => ({ name, partitionIndexes: partitions }))
+    const [group] = (await ask(context, OffsetFetch, 9, { groups: [{ groupId, topics }] })).groups
+    for (const { name: topic, partitions } of group!.topics)
+      for (const { partitionIndex: partition, committedOffset, metadata } of partitions)
+        found.set(keyOf({ topic, partition }), committedOffset < 0 ? Number(metadata) || 0 : committedOffset)
+  }
+  return found
+}
+
+/** Leaves out the topics that the members have left, and those without any commit. */
+export function uncommittedOf(group: DescribedGroup, rows: readonly PartitionLag[]): NonNullable<GroupDetail['uncommitted']> {
+  const assigned = new Set(group.members.flatMap(({ assignment }) => assignment.map(({ topic }) => topic)))
+  const used = beginsAtCommit(group) ? rows.filter(({ topic }) => assigned.size === 0 || assigned.has(topic)) : []
+  return [...Map.groupBy(used, ({ topic }) => topic)].flatMap(([topic, all]) => {
+    const partitions = all.flatMap(({ offset, partition }) => (offset === null ? [partition] : []))
+    return partitions.length === 0 || partitions.length === all.length ? [] : [{ topic, partitions }]
   })
 }
 
@@ -133,7 +142,10 @@ export async function addAges(context: Context, rows: readonly PartitionLag[]): 
     const byRange = new Map(
       behind
         .get(name!)!
-        .map(row => [{ partition: row.partition, from: Math.max(row.offset ?? 0, row.startOffset!), to: row.endOffset! }, row]),
+        .map(row => [
+          { partition: row.partition, from: Math.max(row.offset ?? row.endOffset! - row.lag!, row.startOffset!), to: row.endOffset! },
+          row,
+        ]),
     )
     const timestamps = new Map<PartitionLag, number>()
     const scan = new Scan(context, { topic: name!, isCommitted: false }, [...byRange.keys()])

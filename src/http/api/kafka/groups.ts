@@ -11,7 +11,7 @@ import type { GroupSummary, PartitionLag, groupRoutes } from '../contract/groups
 import type { Checked, Output } from '../contract/routes.ts'
 import { compareText, invalid } from './calls.ts'
 import type { Context, Operations } from './calls.ts'
-import { addAges, lagsOf, offsetsOfGroups, uncommittedOf } from './group-lag.ts'
+import { PARTITIONS_PER_REQUEST, addAges, lagsOf, offsetsOfGroups, uncommittedOf } from './group-lag.ts'
 import { describeGroups, findGroup, listGroups } from './group-members.ts'
 import type { DescribedGroup } from './group-members.ts'
 import { boundsOf, byTopic, keyOf, knownTopics, offsetsAt, placesOf, timeOf, topicOf, within } from './partitions.ts'
@@ -19,8 +19,6 @@ import type { Place } from './partitions.ts'
 import { offsetsIn } from './positions.ts'
 
 type Reset = 'POST /groups/:group/reset'
-
-const PARTITIONS_PER_REQUEST = 5000
 
 export const groupOperations: Operations<keyof typeof groupRoutes> = {
   async 'GET /groups'({ topic }, context) {
@@ -35,7 +33,7 @@ export const groupOperations: Operations<keyof typeof groupRoutes> = {
     await addAges(context, partitions)
     const ages = partitions.flatMap(({ lagSeconds }) => lagSeconds ?? [])
     const lagSeconds = ages.length === 0 ? null : ages.reduce((a, b) => Math.max(a, b))
-    const uncommitted = await uncommittedOf(context, group, partitions)
+    const uncommitted = uncommittedOf(group, partitions)
     return { ...summaryOf(group, partitions), members: group.members, assignor: group.assignor, lagSeconds, partitions, uncommitted }
   },
 
