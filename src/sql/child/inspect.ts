@@ -10,7 +10,6 @@ import { asSelect } from './as-select.ts'
 import type { PlanNode } from './derive/bound-plan.ts'
 import { nodesOf } from './derive/tree.ts'
 import { jsonNamesIn } from './json-names.ts'
-import { namedValuesIn } from './named-values.ts'
 import { planOf } from './scan/plan.ts'
 import { tableUsesOf } from './table-uses.ts'
 
@@ -99,7 +98,6 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     parsesValue,
     jsonNames: parsesValue ? jsonNamesIn(statements[0]!) : null,
     castToText: BYTES.filter(name => castToText.has(name)),
-    namedValues: namedValuesIn(statements[0]!),
     tableUses: await tableUsesOf(connection, statements[0]!),
   }
 }

@@ -1,13 +1,14 @@
 /** Adds the fields that a statement names to the view of a topic that has no columns for them. */
 import type { Trial } from '../../../storage/flush/trial-typing.ts'
+import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import { isUnread, asBytesReasons } from '../../../storage/values/as-bytes-reasons.ts'
 import { fieldName } from '../../../storage/values/value-fields.ts'
 import { repeatedPaths } from '../calls.ts'
 import type { Scope } from '../calls.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
+import { typedValue } from '../sql-types.ts'
 import { isOwnName, messageColumns, namedColumns, pathText, withDescendants } from './columns.ts'
-import type { Column } from './columns.ts'
 import { decodeRows, idHeader, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
 import { JsonFields, document, pointerTo } from './json-fields.ts'
@@ -19,8 +20,6 @@ import { checkedRowsMax, missWarnings, unreadWarnings } from './values-as-bytes.
 export interface AddedFields {
   readonly columns: readonly string[]
   readonly warnings: readonly string[]
-  /** Set if the values were decoded: the columns that the statement names, and the marks that say by which schemas. */
-  readonly decoded?: { readonly named: readonly Column[]; readonly marks: readonly string[] }
   /** Describes the topic's messages and their fields. It is added to the error if no field has the wanted name. */
   readonly hint?: string
 }
@@ -149,7 +148,11 @@ async function addDecoded(job: Job, view: TopicView, names: readonly string[], d
         roots.map(column => column.names[0]!),
       ),
     }
-  const columns = [...view.columns.map(({ name }) => `t.${identifier(name)}`), ...added.map(name => `d.${identifier(name)}`)]
+  const typedColumn = (field: DeltaField): string => `${typedValue(field, `d.${identifier(field.name)}`)} AS ${identifier(field.name)}`
+  const columns = [
+    ...view.columns.map(({ name }) => `t.${identifier(name)}`),
+    ...decoded.fields.filter(({ name }) => added.includes(name)).map(typedColumn),
+  ]
   await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS SELECT ${columns.join(', ')} FROM ${joinedWith(decoded, view.rows, 'LEFT')}`)
   const named = namedColumns(
     roots,
@@ -158,7 +161,6 @@ async function addDecoded(job: Job, view: TopicView, names: readonly string[], d
   const own = { ...view, rows: decoded.rows, filter: 'true' }
   return {
     columns: added,
-    decoded: { named: named.map(({ column }) => column), marks: decoded.marks },
     warnings: [
       `${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from decoding each value. ${adviceOf(view)}`,
       ...unreadWarnings(view, decoded, added.map(identifier)),

@@ -16,7 +16,7 @@ import { fieldsOf } from '../tables.ts'
 import { leavesOf, messageColumns } from './columns.ts'
 import type { FieldServices } from './topic-view.ts'
 
-export interface DecodedRows extends Pick<TypedValues, 'asBytes' | 'missed' | 'marks'> {
+export interface DecodedRows extends Pick<TypedValues, 'asBytes' | 'missed'> {
   /** A relation with `fields`. Its `value` is NULL where the columns have the whole message. */
   readonly rows: string
   readonly fields: readonly DeltaField[]
@@ -72,6 +72,6 @@ export async function decodeRows(
   )
   const leaves = leavesOf(messageColumns(fields))
   const leavesMax = config.format === 'auto' ? declaredColumnsMax : config.columnsMax
-  const { asBytes, missed, marks } = file.values
-  return { rows: identifier(folder), fields, rowCount: file.rows, asBytes, missed, marks, isFull: leaves.length >= leavesMax - 1 }
+  const { asBytes, missed } = file.values
+  return { rows: identifier(folder), fields, rowCount: file.rows, asBytes, missed, isFull: leaves.length >= leavesMax - 1 }
 }

@@ -2,9 +2,8 @@
  * Runs a statement that may name fields of messages, so that its answer is either right or has a warning about what it lacks (docs/SQL.md).
  * Users know the fields of their messages better than the columns of their table.
  */
-import { isTyped, marksIn } from '../../../storage/delta/typing.ts'
+import { isTyped } from '../../../storage/delta/typing.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
-import type { Layout } from '../../../storage/values/layout/layout.ts'
 import { fileColumn } from '../calls.ts'
 import type { Inspection } from '../calls.ts'
 import { SqlError } from '../errors.ts'
@@ -15,13 +14,12 @@ import { addFields, hiddenColumns } from './added-fields.ts'
 import type { AddedFields } from './added-fields.ts'
 import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn, withDescendants } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
-import { defaultWarnings, messagesIn } from './declared-defaults.ts'
 import { limitHints } from './fields-beyond-limit.ts'
 import { unionPairs } from './former-unions.ts'
 import type { ColumnPair } from './former-unions.ts'
 import { columnNameHints, escapeWarnings, hiddenFieldWarnings, recordWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
 import { hasFirstValues, parsedValueWarnings, withLastValues } from './repeated-fields.ts'
-import { changeWarnings, changesOf, groupsOf, messagesOf } from './schema-history.ts'
+import { changeWarnings, changesOf, groupsOf } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { textOrderWarnings } from './text-order.ts'
 import { cureOf, listText, rowsText } from './topic-view.ts'
@@ -168,19 +166,14 @@ async function checked(parts: FieldParts, view: TopicView, added: AddedFields | 
     ...untypedWarnings(view),
     ...(view.hasRecords ? await recordWarnings(job, view) : []),
   ])
-  const ofDefaults = (columns: readonly Column[], messages: readonly Layout[]): string[] =>
-    defaultWarnings(view.topic, columns, inspection.namedValues, messages)
-  if (added?.decoded) warnings.push(...ofDefaults(added.decoded.named, await messagesIn(added.decoded.marks, services.layouts)))
   if (named.length === 0) return warnings
 
   const before = warnings.length
   const stale = staleRowsOf(view)
-  const messages = await job.unlessEnded(messagesIn(marksIn(view.table.state?.files ?? []), services.layouts))
   let changes: readonly SchemaChange[] = []
   await check('The schemas', async () => {
     const groups = stale === null || view.values?.format === 'json' ? [] : await groupsOf(job, { ...view, filter: stale })
     changes = await changesOf(job, view, groups, all, services.schemas)
-    messages.push(...(await messagesOf(groups, view, services.layouts)))
     return changeWarnings(view, changes, [...new Set(named.flatMap(({ column }) => withDescendants(column)))])
   })
   let ofUnions: readonly ColumnPair[] = []
@@ -193,12 +186,6 @@ async function checked(parts: FieldParts, view: TopicView, added: AddedFields | 
   if (stale !== null && view.progress !== null && warnings.length === before)
     await check('The rows', () => staleWarnings(job, view, stale, named))
   if (warnings.length === before) warnings.push(...stoppedWarnings(view, named))
-  warnings.push(
-    ...ofDefaults(
-      named.map(({ column }) => column),
-      messages,
-    ),
-  )
   return warnings.map(warning => warning.trim())
 }
 

@@ -2,11 +2,9 @@
  * Warns of what the schemas of a topic's rows say and its columns do not: a renamed field, a default that older rows lack, another unit, or
  * types of events that look alike. The templates of the rows name their schemas.
  */
-import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { lookUp } from '../../../storage/schemas/schema-lookup.ts'
 import type { ResolvedSchema, SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
-import { messageLayout } from '../../../storage/values/layout/layout.ts'
 import type { Layout, LayoutFormat } from '../../../storage/values/layout/layout.ts'
 import { idEnd, readIndexes, refAt } from '../../../storage/values/schema/schema-ids.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
@@ -52,17 +50,6 @@ export async function changesOf(
   })
   const owners = all.map(({ names, fields }) => [names.at(-1)!, fields.at(-1)!] as const)
   return await job.compareSchemas({ schemas, written, owners })
-}
-
-/** Returns the Protobuf messages of the groups, each as the root of its layout. */
-export async function messagesOf(groups: readonly Group[], { auto: { subject, message } }: TopicView, layouts: Layouts): Promise<Layout[]> {
-  const found = groups
-    .filter(({ ref, template }) => template.format === 'protobuf' && (ref ?? subject) !== undefined)
-    .map(async ({ ref, indexes }) => {
-      const { schema } = await (ref === null ? layouts.latest(subject!) : layouts.byRef(ref))
-      return (typeof schema === 'string' ? null : messageLayout(schema, indexes.length > 0 ? indexes : (message ?? []))) ?? []
-    })
-  return (await Promise.all(found)).flat()
 }
 
 /** Counts the rows of a view by their schemas. */

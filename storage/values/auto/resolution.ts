@@ -11,7 +11,7 @@
  */
 import { avroDefault } from '../avro/avro-defaults.ts'
 import { avroBaseOf } from '../layout/avro-base.ts'
-import { isGroup, nullBranchOf, resolved, rootGroupOf } from '../layout/layout.ts'
+import { hasDefault, isGroup, nullBranchOf, resolved, rootGroupOf } from '../layout/layout.ts'
 import type { EnumType, FilledField, InlineType, Layout, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
 import { leafTypeOf } from '../layout/leaf-types.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
@@ -246,9 +246,9 @@ class Resolver {
       // A member of a oneof that the query does not know replaces none that it knows.
       return this.#isWriterNewer ? [...own, wire[0]!, wire[1]!] : [...own, ...wire]
     })
-    // Add the reader's new fields that are zero or empty when absent. Other new fields are NULL, like any column that a row lacks.
+    // Add the reader's new fields that are zero, empty or a declared default when absent. Other new fields are NULL, like any column that a row lacks.
     const lacking = this.#isWriterNewer ? [] : fields.filter(field => !numbers.has(field[2]))
-    const added = lacking.filter(([, type, , mode]) => mode === 'implicit' || isRepeated(type))
+    const added = lacking.filter(([, type, , mode]) => mode === 'implicit' || hasDefault(mode) || isRepeated(type))
     // An empty message would be BINARY. It gets one of the reader's fields as NULL, so that it shares the reader's struct.
     const first = kept.length + added.length === 0 ? (fields.find(([, type]) => !isRepeated(type)) ?? fields[0]) : undefined
     if (first !== undefined) {
@@ -268,12 +268,18 @@ class Resolver {
     const [fromItem, toItem] = [itemOf(from), itemOf(to)]
     const kinds = [kindOf(resolved(fromItem, this.#writer)), kindOf(resolved(toItem, this.#reader))] as const
     if ((kinds[0] === 'map') !== (kinds[1] === 'map')) return [name, this.#copy(from, this.#writer), number!, mode!]
-    const item = this.#type(fromItem, toItem)
+    // The bytes of a default are those of the reader's type.
+    const item =
+      hasDefault(readMode) && !this.#isWriterNewer && kinds[0] !== kinds[1]
+        ? this.#copy(toItem, this.#reader)
+        : this.#type(fromItem, toItem)
     if (to !== toItem) return [name, ['array', item], number!, from === fromItem && mode !== 'group' ? 'optional' : mode!]
-    // A newer writer's zero must not become NULL, and its message has no zero.
-    const keepsMode = this.#isWriterNewer && (mode === 'implicit' || (readMode === 'implicit' && isMessage(kinds[0])))
+    // A newer writer's zero must not become NULL, and its message has no zero. It has its own defaults.
+    const keepsMode =
+      this.#isWriterNewer &&
+      (mode === 'implicit' || hasDefault(mode) || hasDefault(readMode) || (readMode === 'implicit' && isMessage(kinds[0])))
     const used = keepsMode ? mode! : readMode === 'required' && mode !== 'required' ? 'optional' : readMode!
-    return oneof === undefined || used === 'implicit' ? [name, item, number!, used] : [name, item, number!, used, oneof]
+    return oneof === undefined || used === 'implicit' || hasDefault(used) ? [name, item, number!, used] : [name, item, number!, used, oneof]
   }
 }
 

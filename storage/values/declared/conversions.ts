@@ -75,6 +75,9 @@ export function withSpellings(codec: Codec, { spellings }: Site): Codec {
     read: row => codec.read(row),
     print: () => codec.print(),
     styles: codec.styles,
+    get unprinted() {
+      return codec.unprinted
+    },
     observedStyles() {
       const isUsual = spellings.every(({ observed, usual }) => observed === usual)
       const suffix = isUsual ? '' : spellings.map(({ observed }) => `~${observed.replaceAll(' ', '!')}`).join('')

@@ -8,7 +8,7 @@ import { braceClose, comma, quote } from '../json/json-syntax.ts'
 import { knownText } from '../known-text.ts'
 import type { KnownText } from '../known-text.ts'
 import type { Part } from '../layout/codec.ts'
-import { resolved } from '../layout/layout.ts'
+import { absentValueOf, resolved } from '../layout/layout.ts'
 import type { Group, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
 import { malformed } from '../layout/wire-input.ts'
 import { protoConversion } from '../protobuf/proto-declared.ts'
@@ -36,8 +36,7 @@ interface Slot {
   readonly absent: KnownText | Print
 }
 
-/** The bytes of the zero of any type. */
-const zeros = new Uint8Array(8)
+const zeros = absentValueOf('implicit')!
 const [noText, colonText, timeHead] = [knownText(''), knownText(':'), knownText('"time":')]
 
 /** For each depth, three numbers for each place: the number of the field that has it or 0, and the range of the input with its values. */
@@ -78,7 +77,8 @@ export class ProtobufPrinter extends DocumentPrinter {
       let absent: Slot['absent'] = withHead(
         !isRepeated ? 'null' : !isPrinted ? 'true' : (type as readonly unknown[])[0] === 'map' ? '{}' : '[]',
       )
-      if (mode === 'implicit' && !isRepeated) absent = depth => this.printFrom(zeros, print, depth)
+      const fallback = isRepeated ? null : absentValueOf(mode)
+      if (fallback !== null) absent = depth => this.printFrom(fallback, print, depth)
       if (mode === 'required')
         absent = () => {
           throw malformed

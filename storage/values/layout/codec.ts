@@ -7,7 +7,7 @@ import { isText } from '../json/json-syntax.ts'
 import type { LeafType, LeafValues } from '../leaf-column.ts'
 import { PrintedBytes } from '../printed-bytes.ts'
 import type { ColumnPath } from '../value-fields.ts'
-import type { ColumnLayout, GroupType } from './column-layout.ts'
+import type { ColumnField, ColumnLayout, GroupType } from './column-layout.ts'
 import type { EnumType, Layout, LayoutType } from './layout.ts'
 import { LeafCursor } from './leaf-cursor.ts'
 import type { Part } from './leaf-cursor.ts'
@@ -37,6 +37,8 @@ export interface Codec {
   readonly styles: readonly string[]
   /** Further styles that the values so far suggest. */
   observedStyles(): readonly string[]
+  /** The fields that the current style never prints, and that its template leaves out. */
+  readonly unprinted?: readonly ColumnField[] | undefined
   /** Returns false if there is no such style. */
   setStyle(style: string): boolean
 }

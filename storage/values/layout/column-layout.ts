@@ -6,6 +6,7 @@
 import { precisionMax } from '../decimal-type.ts'
 import { avroDeclared, protoDeclared } from '../declared/declared-types.ts'
 import { pathLengthMax } from '../schema-growth.ts'
+import { hasDefault } from './layout.ts'
 import type { AvroScalar, EnumType, FieldMode, LayoutFormat, LayoutType, ProtoScalar } from './layout.ts'
 
 export type ColumnType =
@@ -62,12 +63,15 @@ export function hasOwnLeaf(type: ColumnType): boolean {
   return type[0] === 'array' ? hasOwnLeaf(type[1]) : type[0] !== 'nullable' || hasOwnLeaf(type[2])
 }
 
-export function printColumnLayout({ root, enums }: ColumnLayout): string {
+export function printColumnLayout({ root, enums }: ColumnLayout, unprinted: readonly ColumnField[] = []): string {
+  const left = new Set<unknown>(unprinted)
   // Leave out the objects (`Source`, `Filled`): only reading needs them.
-  const isKept = (part: unknown): boolean => typeof part !== 'object' || Array.isArray(part)
+  const isKept = (part: unknown): boolean => typeof part !== 'object' || (Array.isArray(part) && !left.has(part))
   const isEmpty = (part: unknown[]): boolean => part[0] === 'record' && Array.isArray(part[1]) && part[1].length === 0
   const printed = (part: unknown[]): unknown => (isEmpty(part) && part !== (root as unknown) ? emptyRecord : part.filter(isKept))
-  return JSON.stringify([root, ...enums], (_, part: unknown) => (Array.isArray(part) ? printed(part) : part))
+  // Only modes begin like that: neither a column nor a symbol has a space.
+  const plain = (part: unknown): unknown => (typeof part === 'string' && hasDefault(part as FieldMode) ? 'optional' : part)
+  return JSON.stringify([root, ...enums], (_, part: unknown) => (Array.isArray(part) ? printed(part) : plain(part)))
 }
 
 /** Returns null if the text is not a valid layout of the format. Other programs can write anything into templates. */

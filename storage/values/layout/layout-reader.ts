@@ -14,6 +14,7 @@ import type { ColumnPath } from '../value-fields.ts'
 import { Site } from './codec.ts'
 import type { Codec } from './codec.ts'
 import { printColumnLayout } from './column-layout.ts'
+import type { ColumnLayout } from './column-layout.ts'
 import { layoutTemplate } from './layout-template.ts'
 import type { Layout } from './layout.ts'
 import { place } from './placement.ts'
@@ -60,6 +61,7 @@ export function checkValue(layout: Layout, bytes: Uint8Array, start: number, end
 interface Compiled {
   readonly site: Site
   readonly codec: Codec
+  readonly placed: ColumnLayout
   /** The printed column layout, with which each template ends. Null if no template is possible. */
   readonly text: string | null
 }
@@ -142,7 +144,7 @@ export class LayoutReader {
     // The first value of a template is always printed and compared.
     const isProven = this.#template !== 0 && compiled.site.input.isPlain
     if (!isProven && !comesBack(compiled, bytes, body, end, row) && !this.#findStyle(compiled, bytes, body, end, row)) return 'encoding'
-    this.#template ||= this.#templateId(compiled.text)
+    this.#template ||= this.#templateId(compiled)
     this.#columns.setTemplate(row, this.#template)
     return this.#template === 0 ? 'columns' : null
   }
@@ -166,6 +168,7 @@ export class LayoutReader {
     const text = placed.isComplete ? printColumnLayout(placed) : null
     return {
       site,
+      placed,
       codec: format.compile(site, placed.root, parent.path),
       text: text !== null && text.length < templateBytesMax ? text : null,
     }
@@ -186,11 +189,13 @@ export class LayoutReader {
     return true
   }
 
-  #templateId(text: string): number {
+  #templateId({ codec: { unprinted = [] }, placed, text }: Compiled): number {
     const key = this.#keyOf(this.#style)
     const known = this.#templates.get(key)
     if (known !== undefined || this.#columns.templates.length >= templatesMax) return known ?? 0
-    const id = this.#columns.templateId(layoutTemplate(this.#layout.format, this.#prefix, this.#style, text))
+    const [style, layout] =
+      unprinted.length === 0 ? [this.#style, text!] : [this.#style.replace(/(-\d+)+/, ''), printColumnLayout(placed, unprinted)]
+    const id = this.#columns.templateId(layoutTemplate(this.#layout.format, this.#prefix, style, layout))
     if (this.#templates.size < templatesMax) this.#templates.set(key, id)
     return id
   }

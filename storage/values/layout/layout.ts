@@ -48,8 +48,21 @@ export type LayoutType = InlineType | number
  * - `required`: always
  * - `packed`: all elements behind one tag
  * - `group`: as `optional`, between a start and an end tag
+ * - `default <hex>`: if it is set; otherwise its column has the value with these bytes. A declared default of zero is `implicit`
  */
-export type FieldMode = 'implicit' | 'optional' | 'required' | 'packed' | 'group'
+export type FieldMode = 'implicit' | 'optional' | 'required' | 'packed' | 'group' | `default ${string}`
+
+export function hasDefault(mode: FieldMode | undefined): mode is `default ${string}` {
+  return mode?.startsWith('default ') === true
+}
+
+/** The bytes of the zero of any type. */
+const zeros = new Uint8Array(8)
+
+/** Returns the bytes that stand for a single field in a message that lacks it, or null if it has no value there. */
+export function absentValueOf(mode: FieldMode | undefined): Uint8Array | null {
+  return hasDefault(mode) ? Buffer.from(mode.slice('default '.length), 'hex') : mode === 'implicit' ? zeros : null
+}
 
 /** A field or a branch of a union. Avro has only the first two parts. */
 export type LayoutField = readonly [name: string, type: LayoutType, number?: number, mode?: FieldMode, oneof?: number]
@@ -60,7 +73,7 @@ export interface Layout {
   readonly root: LayoutType
   /** Records and enums. They can refer to each other in cycles. */
   readonly types: readonly (RecordType | EnumType)[]
-  /** The declared defaults of fields as JSON, except null, by `<index in types> <name of the field>`. */
+  /** The declared defaults of Avro's fields as JSON, except null, by `<index in types> <name of the field>`. */
   readonly defaults?: Readonly<Record<string, string>>
   /** The aliases of Avro's fields, by the same keys. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>

@@ -37,6 +37,8 @@ export function faultOf(error: unknown): Fault {
   throw error
 }
 
+type Constant = Pick<WireInput, 'bytes' | 'view'>
+
 /** The methods throw `malformed` or `overLimit`. */
 export class WireInput {
   bytes: Uint8Array = new Uint8Array(0)
@@ -56,6 +58,23 @@ export class WireInput {
   #opened = this.bytes
   #items = 0
   #itemsMax = 0
+
+  /** Calls `read` with other bytes as the input, such as those of a default. */
+  readFrom<A, B>(other: Constant, read: (a: A, b: B) => void, a: A, b: B): void {
+    const { bytes, view, at, end } = this
+    this.bytes = other.bytes
+    this.view = other.view
+    this.at = 0
+    this.end = other.bytes.length
+    try {
+      read(a, b)
+    } finally {
+      this.bytes = bytes
+      this.view = view
+      this.at = at
+      this.end = end
+    }
+  }
 
   /** The items of the value so far. */
   get spent(): number {

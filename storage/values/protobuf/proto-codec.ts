@@ -3,13 +3,16 @@
  * followed by a comma-separated list of the fields for which the producer has not made the usual choice (`Field.choice`): whether a zero is
  * written, or whether a repeated field is packed. Those fields are numbered in the order in which `ProtoCodec` creates them, so that order
  * must not change.
+ *
+ * While values are read, a style also lists the fields with a declared default that a message lacks, each after a `-`. A template has no such
+ * list, and leaves these fields out of its layout instead.
  */
 import { convertedPart, withSpellings } from '../declared/conversions.ts'
 import { isProtoDeclared } from '../declared/declared-types.ts'
 import { setNulls } from '../layout/codec.ts'
 import type { Codec, Part, Site, WireFormat } from '../layout/codec.ts'
 import type { ColumnField, ColumnType, GroupType } from '../layout/column-layout.ts'
-import { resolved } from '../layout/layout.ts'
+import { hasDefault, resolved } from '../layout/layout.ts'
 import type { RecordType } from '../layout/layout.ts'
 import { putVarint } from '../layout/wire-output.ts'
 import { listStep, mapStep, repetitionOf } from '../repeats.ts'
@@ -45,6 +48,8 @@ class ProtoCodec implements Codec {
   readonly #root: Part
   /** The fields that can be written in two ways (`Field.choice`), each with its usual choice. */
   readonly #choices: { readonly field: Field; readonly usual: boolean }[] = []
+  /** The fields with a declared default. `all`: the fields of its message, if it is the last of a nested one. */
+  readonly #defaults: { readonly field: Field; readonly column: ColumnField; readonly all: readonly Field[] | null }[] = []
   /** The indexes of the `orders` that make a difference for some message. */
   readonly #orders = new Set([0])
   readonly styles: readonly string[]
@@ -53,7 +58,7 @@ class ProtoCodec implements Codec {
 
   constructor(site: Site, root: GroupType, path: ColumnPath) {
     this.#site = site
-    this.#root = this.#record(root[1], path)
+    this.#root = this.#record(root[1], path, true)
     // Add styles for protobuf.js, which writes every field that is set, even to zero.
     this.styles = [
       ...new Set([...this.#stylesWith((_, usual) => usual), ...this.#stylesWith((field, usual) => usual || !field.isRepeated)]),
@@ -86,12 +91,21 @@ class ProtoCodec implements Codec {
   }
 
   observedStyles(): readonly string[] {
-    return this.#stylesWith(({ observed }) => observed)
+    // A template needs a column in each nested message, to tell whether that is present.
+    const isLacking = ({ mode, observed }: Field): boolean => hasDefault(mode) && !observed
+    const lacking = this.#defaults.map(({ field, all }, index) => (isLacking(field) && all?.every(isLacking) !== true ? `-${index}` : ''))
+    return this.#stylesWith(({ observed }) => observed).map(style => style + lacking.join(''))
+  }
+
+  get unprinted(): readonly ColumnField[] {
+    return this.#defaults.flatMap(({ field, column }) => (field.choice ? [] : [column]))
   }
 
   setStyle(style: string): boolean {
-    if (!/^[0-2](,\d+)*$/.test(style)) return false
-    const [order, ...others] = style.split(',').map(Number)
+    if (!/^[0-2](,\d+)*(-\d+)*$/.test(style)) return false
+    const [stored, ...lacking] = style.split('-')
+    for (const [index, { field }] of this.#defaults.entries()) field.choice = !lacking.includes(String(index))
+    const [order, ...others] = stored!.split(',').map(Number)
     const unusual = new Set(others)
     this.#order = order!
     for (const [index, { field, usual }] of this.#choices.entries()) field.choice = unusual.has(index) !== usual
@@ -103,9 +117,12 @@ class ProtoCodec implements Codec {
     return Array.from(this.#orders, order => `${order}${unusual}`)
   }
 
-  #record(fields: readonly ColumnField[], path: ColumnPath): Part {
+  #record(fields: readonly ColumnField[], path: ColumnPath, isRoot = false): Part {
     const placed = fields.filter(([, type]) => type[0] !== 'none')
-    return this.#message(placed.map(field => this.#columnField(field, path)))
+    const all = placed.map(field => this.#columnField(field, path))
+    for (const [at, field] of all.entries())
+      if (hasDefault(field.mode)) this.#defaults.push({ field, column: placed[at]!, all: !isRoot && at === all.length - 1 ? all : null })
+    return this.#message(all)
   }
 
   #columnField([name, type, number, mode, oneof]: ColumnField, parent: ColumnPath): Field {

@@ -4,9 +4,11 @@
  */
 import { guideOf, setNulls, skipEntries, withEntries } from '../layout/codec.ts'
 import type { Part, Site } from '../layout/codec.ts'
+import { absentValueOf, hasDefault } from '../layout/layout.ts'
 import type { FieldMode } from '../layout/layout.ts'
 import type { LeafCursor } from '../layout/leaf-cursor.ts'
 import { malformed } from '../layout/wire-input.ts'
+import type { WireInput } from '../layout/wire-input.ts'
 import { closeHead, openHead, putVarint } from '../layout/wire-output.ts'
 import { enter, wire } from './proto-skip.ts'
 
@@ -23,9 +25,6 @@ export interface FieldOptions {
   readonly repetition?: number
 }
 
-/** The bytes of the zero of any type. */
-const zeros = new Uint8Array(8)
-
 export class Field {
   readonly number: number
   /** The tag of a single (not packed) value, as a signed 32-bit integer. */
@@ -37,8 +36,8 @@ export class Field {
   readonly isPackable: boolean
   readonly leaves: readonly LeafCursor[]
   /**
-   * The producer's choice: whether an implicit field is written although it is zero, or whether a repeated one is packed. `choice` is used
-   * for printing, and `observed` is what the last message with this choice did.
+   * The producer's choice: whether an implicit field is written although it is zero, whether one with another default is written at all,
+   * or whether a repeated one is packed. `choice` is used for printing, and `observed` is what the last message with this choice did.
    */
   choice: boolean
   observed: boolean
@@ -55,6 +54,8 @@ export class Field {
   readonly #guide: LeafCursor | null
   readonly #depth: number
   readonly #repetition: number
+  readonly #absentValue: Pick<WireInput, 'bytes' | 'view'> | null
+  readonly #hasDefault: boolean
   readonly #isImplicit: boolean
   readonly #isRequired: boolean
 
@@ -66,7 +67,10 @@ export class Field {
     this.isRepeated = repetition > 0
     this.isPackable = this.isRepeated && type !== wire.length && type !== wire.group
     this.leaves = value.leaves
-    this.choice = this.observed = mode === 'packed' && this.isPackable
+    this.#hasDefault = hasDefault(mode)
+    const bytes = this.isRepeated ? null : absentValueOf(mode)
+    this.#absentValue = bytes && { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) }
+    this.choice = this.observed = (mode === 'packed' && this.isPackable) || this.#hasDefault
     this.#site = site
     this.#read = value.read
     this.#print = value.print
@@ -85,7 +89,7 @@ export class Field {
     const start = input.at
     this.#readValue(row, repetition, message)
     if (this.isPackable) this.#observe(false)
-    else if (this.#isImplicit && input.bytes[start] === 0 && isZero(input.bytes, start, input.at)) this.#observe(true)
+    else if (this.#hasDefault || (this.#isImplicit && input.bytes[start] === 0 && isZero(input.bytes, start, input.at))) this.#observe(true)
   }
 
   readPacked(row: number, repetition: number, message: number): void {
@@ -101,21 +105,17 @@ export class Field {
   /** Fills the leaves for a message that lacks the field. */
   readAbsent(row: number, repetition: number): void {
     if (this.#isRequired) throw malformed
-    if (!this.#isImplicit) return setNulls(this.leaves, row, repetition, this.isRepeated ? this.#depth : this.#depth - 1)
+    const value = this.#absentValue
+    if (value === null) return setNulls(this.leaves, row, repetition, this.isRepeated ? this.#depth : this.#depth - 1)
     const { input } = this.#site
-    const { bytes, at, end } = input
-    input.bytes = zeros
-    input.at = 0
-    input.end = zeros.length
-    this.#read(row, repetition)
-    input.bytes = bytes
-    input.at = at
-    input.end = end
+    if (this.#hasDefault) input.spend(value.bytes.length >> 4)
+    input.readFrom(value, this.#read, row, repetition)
     this.#observe(false)
   }
 
   print(): void {
     if (this.isRepeated) return this.#printRepeated()
+    if (this.#hasDefault && !this.choice) return skipEntries(this.#moved)
     if (!this.#isImplicit && !this.#isRequired && this.#guide!.level() < this.#depth) return skipEntries(this.#moved)
     const { out } = this.#site
     const before = out.used

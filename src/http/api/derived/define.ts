@@ -27,11 +27,8 @@ import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../../sql/errors.ts'
-import { messageColumns } from '../../../sql/fields/columns.ts'
-import { defaultWarnings, messagesIn } from '../../../sql/fields/declared-defaults.ts'
 import { unionsOf } from '../../../sql/fields/former-unions.ts'
 import type { Job } from '../../../sql/job.ts'
-import { tableFields } from '../../../sql/child/derive/relations.ts'
 import { records, viewOf } from '../../../sql/views.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { sampleOf } from '../broker/message-sample.ts'
@@ -49,8 +46,6 @@ interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly lacksColumns: boolean
   /** Whether SQL reads the source's fields from schemaless JSON, in which times may be strings. */
   readonly isTextInSql: boolean
-  /** The Protobuf messages of its records, each as the root of its layout. */
-  readonly messages: readonly Layout[]
 }
 
 const SOURCES_MAX = 20
@@ -70,7 +65,7 @@ export function inJob<T>({ parts, signal, caller }: BrokerContext, work: (job: J
 /** Without `surveys`, the query sees only the columns of whole messages. Throws ApiError, SqlError, and the errors of the store and of tables. */
 export async function define(job: Job, sql: string, context: BrokerContext, surveys = true): Promise<Definition> {
   const paths = new Map<TopicRecord['id'], { topic: TopicRecord; paths: (readonly string[])[] }>()
-  const { references, namedValues } = await job.inspect(sql)
+  const { references } = await job.inspect(sql)
   for (const { path } of references) {
     const topic = withRetention(await sourceAt(path, context), context.parts.broker)
     paths.set(topic.id, { topic, paths: [...(paths.get(topic.id)?.paths ?? []), path] })
@@ -113,8 +108,6 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
       warnings.push(
         `Some fields of ${topic.name} have no column, for example beyond bayou.value.columns.max, so stars, and structs in expressions, leave them out. Take them from value, or pass whole messages on with a bare SELECT *.`,
       )
-    const used = messageColumns(tableFields(sources[at]!.named ?? sources[at]!.fields))
-    warnings.push(...defaultWarnings(topic.name, used, namedValues, typed[at]!.messages))
     const times = typed[at]!.isTextInSql
       ? typesIn(sources[at]!.fields).flatMap(([path, type]) => (/^(timestamp|date)$/.test(type) ? path : []))
       : []
@@ -182,7 +175,6 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
       sampled: null,
       lacksColumns: tableLacks,
       isTextInSql: false,
-      messages: layout === null ? [] : [layout],
     }
   }
   const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [batch])
@@ -217,7 +209,6 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     lacksColumns:
       found?.isCut === false ? tableLacks && !isAll : tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
     isTextInSql: !isAuto && refs.length === 0,
-    messages: await messagesIn(marks, layouts),
   }
 }
 

@@ -1,6 +1,7 @@
 /** Reduces a Protobuf file to the *layout* of its messages: the names, types, field numbers and enum symbols, as plain JSON data. */
 import { ScalarType } from '@bufbuild/protobuf'
 import type { DescEnum, DescField, DescMessage } from '@bufbuild/protobuf'
+import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { FeatureSet_FieldPresence as Presence } from '@bufbuild/protobuf/wkt'
 import type {
   DeclaredMessage,
@@ -56,21 +57,15 @@ export function protoLayout({ file, registry }: ProtoSchema, isDeclared = false)
     if (type.kind === 'message') types.push(['record', type.fields.map(fieldOf)])
     else types.push(['enum', type.values.map(({ name }) => name), type.values.map(({ number }) => number)])
   }
-  const defaults = [...indexes].flatMap(([type, index]) =>
-    type.kind === 'message' ? type.fields.flatMap(field => defaultOf(field).map(json => [`${index} ${field.name}`, json] as const)) : [],
-  )
-  return { format: 'protobuf', root, types, messages, ...(defaults.length > 0 && { defaults: Object.fromEntries(defaults) }) }
+  return { format: 'protobuf', root, types, messages }
 }
 
-/** Returns the JSON of a declared default: a symbol by its name, bytes in Base64, NaN and infinities as texts. A required field needs none. */
-function defaultOf(field: DescField): string[] {
-  const value = 'getDefaultValue' in field && field.presence === Presence.EXPLICIT ? field.getDefaultValue() : undefined
-  if (value === undefined) return []
-  if (field.enum !== undefined) return [JSON.stringify(field.enum.values.find(({ number }) => number === value)!.name)]
-  if (value instanceof Uint8Array) return [`"${Buffer.from(value).toString('base64')}"`]
-  return [
-    typeof value === 'string' || (typeof value === 'number' && !Number.isFinite(value)) ? JSON.stringify(String(value)) : String(value),
-  ]
+/** Returns the bytes of a declared default. A member of a oneof has none, since its column also says which member is set. */
+function defaultOf(field: DescField): Uint8Array | null {
+  const value = 'getDefaultValue' in field && field.oneof === undefined ? field.getDefaultValue() : undefined
+  if (value === undefined) return null
+  const type = ScalarType[field.scalar ?? ScalarType.INT32].toLowerCase() as Lowercase<keyof typeof ScalarType>
+  return new BinaryWriter()[type](value as never).finish()
 }
 
 function modeOf(field: DescField): FieldMode {
@@ -78,7 +73,9 @@ function modeOf(field: DescField): FieldMode {
   if ('delimitedEncoding' in field && field.delimitedEncoding) return 'group'
   if (field.fieldKind === 'list') return field.packed ? 'packed' : 'optional'
   if (field.presence === Presence.LEGACY_REQUIRED) return 'required'
-  return field.presence === Presence.IMPLICIT ? 'implicit' : 'optional'
+  const declared = defaultOf(field)
+  if (declared?.some(byte => byte !== 0) === true) return `default ${Buffer.from(declared).toString('hex')}`
+  return field.presence === Presence.IMPLICIT || declared !== null ? 'implicit' : 'optional'
 }
 
 function scalarOf(scalar: ScalarType): ProtoScalar {

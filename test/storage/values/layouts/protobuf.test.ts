@@ -37,6 +37,23 @@ describe('Protobuf columns', () => {
     assert.deepEqual(read('1000 20feffffffffffffffff01 290000000000000080'), [null, { a: '0', b: '0', c: '', e: '-2', d: -0 }])
   })
 
+  it('have a declared default, and a template with only the modes of earlier releases', () => {
+    const rows = new Rows()
+    const read = readerOf(
+      proto2(`message M { optional sint32 a = 1 [default = -2]; optional bool b = 2 [default = false]; repeated N all = 3; optional N one = 4;
+        oneof o { int32 c = 5 [default = 7]; } } message N { optional string s = 1 [default = "x"]; }`),
+      rows,
+    )
+    assert.deepEqual(read(''), [null, { a: '-2', b: false, all: [] }])
+    assert.doesNotMatch(rows.template()!, /"a"|default|-\d/)
+    assert.deepEqual(read('0803 1000'), [null, { a: '-2', b: false, all: [] }])
+    assert.match(rows.template()!, /\["a","sint32",1,"optional"\]/)
+    assert.deepEqual(read('0802 1001 22030a0179'), [null, { a: '1', b: true, all: [], one: { s: 'y' } }])
+    assert.deepEqual(read('2200'), ['encoding', { a: '-2', b: false, all: [], one: { s: 'x' } }])
+    assert.deepEqual(read('2801'), [null, { a: '-2', b: false, all: [], c: '1' }])
+    assert.deepEqual(read('1a00 1a030a0179'), ['encoding', { a: '-2', b: false, all: [{ s: 'x' }, { s: 'y' }] }])
+  })
+
   it('have times before 1970, in lists, and none that is invalid', () => {
     const read = readerOf(proto3('message M { repeated google.protobuf.Timestamp all = 1; }'))
     const times = [
