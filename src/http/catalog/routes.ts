@@ -206,13 +206,10 @@ export class CatalogRoutes implements Routes {
       // PyIceberg and DuckDB always ask. A caller who may not have credentials still gets the table, and can read it with its own.
       const isVended = this.#vendor.isEnabled && asksForCredentials(call.headers) && caller.isAllowed('records')
       const credential = isVended ? await this.#credentialOf(topic, folder, call) : null
-      // Iceberg's own Java and Python libraries identify themselves in this header, and read the current snapshot whatever its
-      // timestamp. Other clients get backdated metadata: DuckDB reads a table as of the start of its query, and would miss the snapshot
-      // that this load has just flushed.
-      const takesTrueTimes = String(call.headers['x-client-version']).includes('Iceberg')
+      const isDuckDb = /^duckdb\//i.test(String(call.headers['user-agent']))
       return ok({
         'metadata-location': url,
-        metadata: takesTrueTimes ? metadata : datedBack(metadata, this.#broker.env.clock.now()),
+        metadata: isDuckDb ? datedBack(metadata, this.#broker.env.clock.now()) : metadata,
         // Older clients read only `config`.
         config: credential?.config ?? {},
         ...(credential !== null && { 'storage-credentials': [credential] }),
