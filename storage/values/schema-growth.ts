@@ -16,6 +16,7 @@ import type { Shape } from './field-node.ts'
 import type { LeafType } from './leaf-column.ts'
 import { MissedFields } from './missed-fields.ts'
 import type { MissReason } from './missed-fields.ts'
+import { isFreeName } from './readable-names.ts'
 import { isRepeatedStep, listStep, mapStep } from './repeats.ts'
 import { joinedSqlType } from './sql-types.ts'
 import type { FieldSqlType, SqlType } from './sql-types.ts'
@@ -144,8 +145,10 @@ export class ValueSchema {
     if (known !== undefined) return known
     const usual = columnName(field, parent === this.root)
     let name = usual
-    // Names of columns must differ by more than case, so a second field with the same one gets a number.
-    for (let n = 2, there; (there = parent.children.get(name.toLowerCase())) !== undefined; name = `${usual}_${n++}`) {
+    // A field whose name is not free, as it differs from another only by case, gets a number.
+    for (let n = 2; !isFreeName(parent, name, type); name = `${usual}_${n++}`) {
+      const there = parent.children.get(name.toLowerCase())
+      if (there === undefined) continue
       if (there.owner === null && (there.isDeclared || there.name === name)) return this.#own(there, field, true)
       if (there.isTaken && !there.isNew && there.name === field && !this.#isFixed) this.#nextOwners.set(there, field)
     }
@@ -161,7 +164,7 @@ export class ValueSchema {
     const known = parent.byField.get(owner)
     if (known !== undefined) return known.isRenamed && known.hasShape(shape) ? known : 'name'
     if (parent !== this.root && this.#maps.has(parent)) return 'map'
-    return this.#withinLimit(parent, owner, freeName(parent, usual), shape)
+    return this.#withinLimit(parent, owner, freeName(parent, usual, shape), shape)
   }
 
   #withinLimit(parent: FieldNode, field: string, name: string, type: Shape): FieldNode | 'limit' {
@@ -333,7 +336,7 @@ export class ValueSchema {
       if (parent.byField.has(owner)) return 'name'
       const { leaves, steps } = sizeOf(shape)
       if (leaves > this.leavesLeft || parent.path.length + 1 + steps > pathLengthMax) return 'limit'
-      node = this.#addShape(parent, freeName(parent, usual), shape)
+      node = this.#addShape(parent, freeName(parent, usual, shape), shape)
     }
     return this.#state(node, owner)
   }
@@ -437,9 +440,9 @@ export class ValueSchema {
   }
 }
 
-function freeName({ children }: FieldNode, usual: string): string {
+function freeName(parent: FieldNode, usual: string, shape: Shape): string {
   let name = usual
-  for (let n = 2; children.has(name.toLowerCase()); n++) name = `${usual}_${n}`
+  for (let n = 2; !isFreeName(parent, name, shape); n++) name = `${usual}_${n}`
   return name
 }
 
