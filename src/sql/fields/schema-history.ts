@@ -5,7 +5,7 @@
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { lookUp } from '../../../storage/schemas/schema-lookup.ts'
 import type { ResolvedSchema, SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
-import type { Layout, LayoutFormat } from '../../../storage/values/layout/layout.ts'
+import type { LayoutFormat } from '../../../storage/values/layout/layout.ts'
 import { idEnd, readIndexes, refAt } from '../../../storage/values/schema/schema-ids.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import { SqlError } from '../errors.ts'
