@@ -95,10 +95,10 @@ export class Caller implements AuditedClient {
     return (this.#parts.authority?.authorizer ?? null) !== null
   }
 
-  /** Returns whether the ACLs allow `need`. It writes nothing to the audit log, so it suits filtering lists. */
-  may({ operation, type, name, unlessDeniedOn, isMonitoring }: Need): boolean {
+  /** Returns whether the ACLs allow `need` at this address. It writes nothing to the audit log, so it suits filtering lists. */
+  may({ operation, type, name, unlessDeniedOn, isMonitoring }: Need, principal = this.principal): boolean {
     if (isMonitoring === true && this.identity.isMonitor === true) return true
-    const access = this.#parts.authority?.authorizer?.accessOf(this.principal, this.clientHost)
+    const access = this.#parts.authority?.authorizer?.accessOf(principal, this.clientHost)
     if (access === undefined) return true
     return access.can(operation, type, name) && (unlessDeniedOn === undefined || !access.isDenied(operation, type, unlessDeniedOn))
   }

@@ -85,11 +85,9 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
   },
 
   async 'GET /users'(input, context) {
-    const { users, authorizer } = context.parts.broker
-    const mayManage = (name: string): boolean =>
-      authorizer?.accessOf({ type: 'User', name }, context.caller.clientHost).can('ALTER', 'CLUSTER') ?? true
+    const mayManage = (name: string): boolean => context.caller.may(onCluster('ALTER'), { type: 'User', name })
     const listed = await kafkaOperations['GET /users'](input, context)
-    const [first, second] = users.all().values().filter(mayManage).take(2)
+    const [first, second] = context.parts.broker.users.all().values().filter(mayManage).take(2)
     return { ...listed, ...(first !== undefined && second === undefined && { lastAdministrator: first }) }
   },
 
