@@ -101,7 +101,9 @@ export function laneMarkKey(brokerId: number, incarnation: Incarnation): string 
 
 /** Whether a key is overwritten again and again, and only its newest content matters. `running/` is in the target of backups. */
 export function isOverwritten(key: string): boolean {
-  return /^(meta\/(brokers|state|pins|followers)|running)\/|^meta\/tables$|\/(_delta_log\/_last_checkpoint|transfers\/mark)$/.test(key)
+  return /^(meta\/(brokers|state|pins|followers)|running)\/|^meta\/tables$|\/(_delta_log\/_last_checkpoint|_bayou_keys|transfers\/mark)$/.test(
+    key,
+  )
 }
 
 /** Overwritten while its broker process lives; a hint. */
@@ -193,6 +195,11 @@ export const roomProbeKey = 'probe/room'
 /** What a table keeps for streaming readers; a hint. */
 export function windowIndexKey(location: string): string {
   return `${location}/_bayou_window.json`
+}
+
+/** The hashes of the keys that have had a row in a derived topic since their last tombstone. */
+export function rowKeysKey(location: string): string {
+  return `${location}/_bayou_keys`
 }
 
 /** Folders of attached topics, whose tables belong to other programs. */

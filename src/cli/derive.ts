@@ -17,7 +17,8 @@ interface QueryOptions {
   readonly from?: 'earliest' | 'latest'
   readonly onError?: 'list' | 'stop'
   readonly skipFiltered?: boolean
-  readonly yes?: boolean
+  readonly asEvents?: boolean
+  readonly force?: boolean
   readonly dryRun?: boolean
   readonly partitions?: number
   readonly config?: readonly Pair[]
@@ -43,16 +44,15 @@ export function derive(command: Command, cli: Cli): void {
         withChoices(
           new Option(
             '--on-error <action>',
-            'how to handle a record that fails: list skips it and logs it in TOPIC.errors; stop halts the derived topic (default: list; alter keeps the current choice)',
+            'how to handle a record that fails: stop halts the derived topic; list skips it and logs it in TOPIC.errors (default: stop; alter keeps the current choice)',
           ),
           ['list', 'stop'],
         ),
       )
-      .option('--skip-filtered', 'do not write a tombstone for a source record that produces no row')
-      .option(
-        '--no-skip-filtered',
-        'write a tombstone for a source record that produces no row, which deletes its key from a compacted topic',
-      )
+      .option('--as-events', 'accept a query that drops deletes or truncates; the topic is then a log of events without a current state')
+      .option('--no-as-events', 'refuse such a query (default; alter keeps the current choice)')
+      .option('--skip-filtered', 'never write a tombstone for a source record that produces no row')
+      .option('--no-skip-filtered', 'let a source record that produces no row delete its key, even if the source has events')
       .option('--dry-run', 'validate the query and show its columns and first rows without changing anything')
 
   onBroker(verb('list', 'list the derived topics with their state and lag'), cli, list)
@@ -66,8 +66,15 @@ export function derive(command: Command, cli: Cli): void {
     .option('-p, --partitions <number>', 'number of partitions (default: the highest partition count of the source topics)', wholeNumber)
     .option('-c, --config <name=value>', 'topic config (repeatable)', namedValues)
   onBroker(create, cli, async (session, options: QueryOptions, name: string) => {
-    const { from, onError, skipFiltered, partitions, config = [] } = options
-    const definition = { sql: create.processedArgs[1] as string, from, skipFiltered, partitions, configs: Object.fromEntries(config) }
+    const { from, onError, asEvents, skipFiltered, partitions, config = [] } = options
+    const definition = {
+      sql: create.processedArgs[1] as string,
+      from,
+      asEvents,
+      skipFiltered,
+      partitions,
+      configs: Object.fromEntries(config),
+    }
     if (options.dryRun === true) return printTrial(session, await session.api.call('POST /derived-topic-trials', definition))
     const created = await session.api.call('POST /derived-topics', { name, ...definition, onError })
     session.show(created, () => {
@@ -93,33 +100,28 @@ export function derive(command: Command, cli: Cli): void {
 
   const alter = withQuery(
     named('alter', 'change the query or the error handling for subsequent records').argument('[query]', 'new SQL query'),
-  ).option(...yesOption)
-  onBroker(alter, cli, async (session, { from, onError, skipFiltered, yes, dryRun: isDry }: QueryOptions, topic: string) => {
+  )
+    .option('--force', 'set the query even if it breaks derived topics that read this one, and stop them')
+    .option(...yesOption)
+  onBroker(alter, cli, async (session, { from, onError, asEvents, skipFiltered, force, dryRun: isDry }: QueryOptions, topic: string) => {
     const sql = alter.processedArgs[1] as string | undefined
-    if (sql === undefined && (isDry === true || skipFiltered !== undefined))
-      throw usageError('--dry-run, --skip-filtered and --no-skip-filtered require a query', 'Pass the query after the topic name.')
+    if (sql === undefined && (isDry ?? asEvents ?? skipFiltered) !== undefined)
+      throw usageError('--dry-run, --as-events and --skip-filtered require a query', 'Pass the query after the topic name.')
     if (sql === undefined && onError === undefined) throw usageError('nothing to change', 'Pass a query or --on-error.')
-    const query = { sql: sql!, from, skipFiltered }
-    if (isDry === true)
-      return printTrial(session, (await tryAlter(session, topic, query)) ?? (await session.api.call('POST /derived-topic-trials', query)))
-    if (sql !== undefined && yes !== true && session.terminal.streams.stdin.isTTY === true) {
-      const conflicts = (await tryAlter(session, topic, query))?.conflicts ?? []
-      for (const conflict of conflicts) session.terminal.warn(conflict)
-      if (conflicts.length > 0) await session.confirm(`Alter ${topic} anyway?`)
-    }
-    printStatus(session, await session.api.call('PATCH /derived-topics/:topic', { topic, sql, from, onError, skipFiltered }))
+    const query = { sql: sql!, from, asEvents, skipFiltered }
+    if (isDry === true) return printTrial(session, await tryAlter(session, topic, query))
+    printStatus(session, await session.api.call('PATCH /derived-topics/:topic', { topic, ...query, onError, force }))
   })
 
   onBroker(named('pause', 'pause processing of source records'), cli, async (session, _: never, topic: string) =>
     printStatus(session, await session.api.call('POST /derived-topics/:topic/pause', { topic })),
   )
 
-  const resume = named('resume', 'resume a paused or stopped derived topic').option(
-    '--skip-lost',
-    'skip source records that were deleted before they were processed',
-  )
-  onBroker(resume, cli, async (session, { skipLost }: { skipLost?: boolean }, topic: string) =>
-    printStatus(session, await session.api.call('POST /derived-topics/:topic/resume', { topic, skipLost })),
+  const resume = named('resume', 'resume a paused or stopped derived topic')
+    .option('--skip-failed', 'skip the record that has stopped the topic, and log it in TOPIC.errors')
+    .option('--skip-lost', 'skip source records that were deleted before they were processed')
+  onBroker(resume, cli, async (session, { skipFailed, skipLost }: { skipFailed?: boolean; skipLost?: boolean }, topic: string) =>
+    printStatus(session, await session.api.call('POST /derived-topics/:topic/resume', { topic, skipFailed, skipLost })),
   )
 
   const detach = named('detach', 'remove the query, turning the derived topic into a regular topic').option(...yesOption)
@@ -139,14 +141,14 @@ async function list({ api, terminal, show }: Session): Promise<void> {
   )
 }
 
-/** Returns null, with a warning, if the caller may not run this check. */
-async function tryAlter({ api, terminal }: Session, alters: string, query: { sql: string }): Promise<DerivedTrial | null> {
+/** Tries the query by itself, with a warning, if the caller may not check it against the topic. */
+async function tryAlter({ api, terminal }: Session, alters: string, query: { sql: string }): Promise<DerivedTrial> {
   try {
     return await api.call('POST /derived-topic-trials', { ...query, alters })
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 403)) throw error
     terminal.warn(`The query could not be checked against ${alters} and the topics derived from it: ${error.message}`)
-    return null
+    return await api.call('POST /derived-topic-trials', query)
   }
 }
 

@@ -21,7 +21,9 @@ export interface SchemaDeclaration {
 export interface DerivedDeclaration extends TopicDeclaration {
   readonly sql: string
   readonly from: 'earliest' | 'latest'
-  readonly onError: Derivation['onError']
+  /** Without it, an existing topic keeps its choice. So it is with the next two. */
+  readonly onError?: Derivation['onError'] | undefined
+  readonly asEvents?: boolean | undefined
   readonly skipFiltered?: boolean | undefined
   readonly owner?: string | undefined
 }

@@ -54,7 +54,8 @@ const topicEntry = z.strictObject({
 const derivedEntry = topicEntry.extend({
   sql: z.string().trim().pipe(derivedRoutes['POST /derived-topics'].input.shape.sql),
   from: lowerCase.pipe(z.enum(['earliest', 'latest'])).default('earliest'),
-  onError: lowerCase.pipe(z.enum(errorPolicies)).default('list'),
+  onError: lowerCase.pipe(z.enum(errorPolicies)).optional(),
+  asEvents: flag.optional(),
   skipFiltered: flag.optional(),
   owner: z
     .string()
@@ -141,8 +142,8 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
         claim(`schema ${schema.subject}`, schema.subject, path)
         return schema
       }),
-      derived: read('derived', derivedEntry, ({ sql, from, onError, skipFiltered, owner, ...topic }, path) => {
-        return { ...topicOf(topic, path), sql, from, onError, skipFiltered, owner }
+      derived: read('derived', derivedEntry, ({ sql, from, onError, asEvents, skipFiltered, owner, ...topic }, path) => {
+        return { ...topicOf(topic, path), sql, from, onError, asEvents, skipFiltered, owner }
       }),
       quotas: read('quotas', quotaEntry, (written, path) => {
         const quota = quotaOf(written, path)

@@ -9,13 +9,14 @@ import { configsOf } from '../topics/topic-configs.ts'
 import { logConfigOf } from '../topics/topic-log-config.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import { changeDerivation } from '../http/api/derived/changes.ts'
-import { dropsDeletes } from '../http/api/derived/deletes.ts'
+import { dropsDeletes, filtersStates } from '../http/api/derived/deletes.ts'
 import { presentNote, withStep } from '../http/api/derived/left-out.ts'
 import type { LeftOut } from '../http/api/derived/left-out.ts'
 import { connectAs, positionsOf } from '../http/api/derived/progress.ts'
 import { keyConflict } from '../http/api/derived/rules.ts'
+import { peerBroker } from '../security/principal.ts'
 import { joinedNotes, noNotes } from '../sql/derive/calls.ts'
-import type { Notes } from '../sql/derive/calls.ts'
+import type { Failure, Notes } from '../sql/derive/calls.ts'
 import { assertFaithful } from '../sql/derive/earlier-plans.ts'
 import { Evaluator, targetOf } from '../sql/derive/evaluator.ts'
 import type { Evaluated, FetchedPart, RunJob } from '../sql/derive/evaluator.ts'
@@ -25,6 +26,7 @@ import { SqlError } from '../sql/errors.ts'
 import { StopError, Supervisor } from '../../storage/tasks/supervisor.ts'
 import type { Patience, Supervised } from '../../storage/tasks/supervisor.ts'
 import { errorBatches } from './error-entries.ts'
+import { RowKeys } from './row-keys.ts'
 import { SourceReader } from './source-reader.ts'
 import type { ReadSource } from './source-reader.ts'
 import { exceedsLimits } from './step-processes.ts'
@@ -88,6 +90,8 @@ export class Follower implements Supervised {
    */
   readonly notes: Record<string, Notes> = {}
   #recordsMax = RECORDS_MAX
+  /** Set if the query filters states, unless the keys of its rows cannot be known. */
+  #keys: RowKeys | null = null
   /** When the registry first lacked a schema in the current series of misses, and when it last did. */
   #lacking = { sinceMs: -Infinity, lastMs: -Infinity }
 
@@ -114,13 +118,15 @@ export class Follower implements Supervised {
     const { id, name } = this.#topic
     using writing = connectAs(id, this.#derivation, this.#parts)
     using reading = connectAs(id, this.#derivation, this.#parts)
+    // The owner needs no right to read the derived topic.
+    using own = connectAs(id, this.#derivation, this.#parts, peerBroker)
     const { clock } = this.#parts.broker.env
     // An abort ends only the reading. A step that is being committed finishes, so that no transaction stays open.
     signal.addEventListener('abort', () => reading.end(), { signal: writing.signal })
+    reading.signal.addEventListener('abort', () => own.end())
+    const asking = (kafka: typeof own): Asking => ({ kafka, clock, signal: kafka.signal })
     try {
-      await this.#follow({ kafka: reading, clock, signal: reading.signal }, { kafka: writing, clock, signal: writing.signal }, () =>
-        reading.end(),
-      )
+      await this.#follow(asking(reading), asking(writing), asking(own), () => reading.end())
     } catch (error) {
       const isLasting = (error instanceof ApiError && LASTING.test(error.code)) || (error instanceof SqlError && error.kind === 'invalid')
       if (!isLasting) throw error
@@ -139,11 +145,15 @@ export class Follower implements Supervised {
     if (after.derivation?.reason === reason) broker.log.error({ topic: this.#topic.name, reason }, 'a derived topic has stopped')
   }
 
-  async #follow(reading: Asking, writing: Asking, endReading: () => void): Promise<void> {
+  async #follow(reading: Asking, writing: Asking, own: Asking, endReading: () => void): Promise<void> {
     const { broker, processes, counted } = this.#parts
     const { clock, signal } = reading
     const plan = await this.#checkedPlan()
     const writer = await StepWriter.open(writing, this.#topic.id, broker.config['transaction.max.timeout.ms'])
+    const keys = filtersStates(plan, this.#topic, broker.config) ? await RowKeys.load(broker, own, this.#topic) : null
+    // Keys whose rows are gone may still be with consumers. A query of an earlier release then goes on to delete all keys that it rejects.
+    this.#keys = keys?.isComplete === false && plan.rules === undefined ? null : keys
+    if (this.#keys?.isComplete === false) await this.#noteDroppedDeletes(plan)
     const sources: Source[] = []
     for (const [index, topic] of (this.#sources as readonly TopicRecord[]).entries()) {
       const evaluator = new Evaluator(plan, index, topic, broker.engine.layouts, broker.config)
@@ -158,7 +168,8 @@ export class Follower implements Supervised {
         if (nextMs > clock.monotonic()) await clock.sleep(nextMs - clock.monotonic(), signal)
         const { parts, problem } = await reader.fetch(isIdle)
         if (parts.size > 0) await assertFaithful(this.#derivation, run)
-        if (parts.size > 0) await this.#noteDroppedDeletes(plan)
+        if (parts.size > 0 && dropsDeletes(plan, this.#topic, this.#sources as readonly TopicRecord[], broker.config))
+          await this.#noteDroppedDeletes(plan)
         isIdle = problem === null
         nextMs = parts.size === 0 ? 0 : clock.monotonic() + STEP_MS
         const step: FollowerStep = { batches: [], offsets: [], records: 0, failed: 0, stop: null }
@@ -178,6 +189,7 @@ export class Follower implements Supervised {
         // With a backlog, the next step is evaluated during this commit. Without one, the commit is awaited first: otherwise records that
         // arrive during it would miss the next commit.
         if (reader.lag === 0) await committing
+        if (this.#keys?.isDue) await committing.then(() => this.#keys!.save())
         if (waits.length > 0 && step.offsets.length === 0) await this.supervisor.wait(waits[0]!, signal)
       }
     } finally {
@@ -187,13 +199,12 @@ export class Follower implements Supervised {
   }
 
   /**
-   * Notes in the plan that records are read while a change of configs keeps deletes from the topic, since that change may be undone. A new
+   * Notes in the plan that deletes may not reach the topic, since the cause, such as a change of configs, may be undone. A new
    * follower then takes over. A plan of 0.4.0 stays as it is: a new revision would make erasures doubt its keys (`hasHadOtherKeys`).
    */
   async #noteDroppedDeletes(plan: Plan): Promise<void> {
     const { broker } = this.#parts
     if (plan.v === 1 || plan.droppedDeletes === true) return
-    if (!dropsDeletes(plan, this.#topic, this.#sources as readonly TopicRecord[], broker.config)) return
     await changeDerivation(broker, this.#topic, current =>
       current.plan === this.#derivation.plan ? { ...current, plan: planText({ ...plan, droppedDeletes: true }) } : current,
     )
@@ -229,9 +240,13 @@ export class Follower implements Supervised {
     const { broker } = this.#parts
     const result = fetched.some(({ batches }) => batches.length > 0) ? await this.#withinLimits(source, fetched, run) : null
     const { next = null, failures = [], batches = [], stoppedBy = null } = result ?? {}
-    if ([...failures, stoppedBy].some(one => one?.kind === 'schema') && this.#awaitsSchemas())
+    const isSkipped = ({ partition, offset }: Failure): boolean =>
+      this.#skippedIn(source).some(one => one.partition === partition && one.offset === offset)
+    if ([...failures, stoppedBy].some(one => one?.kind === 'schema' && !isSkipped(one)) && this.#awaitsSchemas())
       return [`it waits for the schema ${source.evaluator.schemas.unknown[0]} of ${source.topic.name}, which the registry lacks`]
-    step.batches.push(...batches.map(([partition, batch]) => ({ topic: this.#topic, partition, batch })))
+    step.batches.push(
+      ...((await this.#keys?.filtered(batches)) ?? batches).map(([partition, batch]) => ({ topic: this.#topic, partition, batch })),
+    )
     step.batches.push(...(await errorBatches(broker, kafka, this.#topic, source.topic, failures)))
     const failedIn = Map.groupBy(failures, ({ partition }) => partition)
     // The first position that advances takes the notes of the step.
@@ -255,10 +270,14 @@ export class Follower implements Supervised {
     step.stop = new RecordError(
       record,
       this.#derivation.onError === 'stop'
-        ? `${failed}. Change the query, or skip and log such records with: bayou derive alter ${name} --on-error list`
+        ? `${failed}. Change the query with bayou derive alter, or skip and log this record with: bayou derive resume ${name} --skip-failed`
         : `after ${FAILURES_IN_A_ROW_MAX} consecutive failures, ${failed}. Run bayou derive errors ${name}, then alter or resume the topic`,
     )
     return []
+  }
+
+  #skippedIn({ topic }: Source): FailedRecord[] {
+    return this.#derivation.skipped?.filter(({ source }) => source === topic.name) ?? []
   }
 
   #noted({ topic, shape }: Source, before: LeftOut | undefined, notes: Notes | undefined): LeftOut | undefined {
@@ -280,7 +299,7 @@ export class Follower implements Supervised {
       try {
         const result = await source.evaluator.evaluate(
           fetched,
-          { target, recordsMax, failuresMax, failuresBefore: source.failuresInARow, explains: false },
+          { target, recordsMax, failuresMax, failuresBefore: source.failuresInARow, skipped: this.#skippedIn(source), explains: false },
           run,
         )
         this.#recordsMax = Math.min(RECORDS_MAX, 2 * recordsMax)

@@ -35,6 +35,8 @@ export interface Derivation {
   readonly reason?: string
   /** The source record that `reason` names. Release 0.10.0 drops this field, so read it with `failedRecordOf`. */
   readonly failedRecord?: FailedRecord | undefined
+  /** The last records that the user has chosen to pass if they fail. Release 0.10.0 drops this field, and stops at them again. */
+  readonly skipped?: readonly FailedRecord[]
 }
 
 export interface FailedRecord {
@@ -94,6 +96,7 @@ function decodeDerivation(fields: JsonFields): Derivation {
     state: fields.oneOf('state', derivationStates),
     ...(fields.has('reason') && { reason: fields.string('reason') }),
     ...(fields.has('failedRecord') && { failedRecord: decodeFailedRecord(fields.object('failedRecord')) }),
+    ...(fields.has('skipped') && { skipped: fields.list('skipped', decodeFailedRecord) }),
   }
 }
 

@@ -44,11 +44,11 @@ function siteOf(run: Run, cluster: Cluster) {
       await call('POST', `/topics/${name}/records`, { records: ['bob', 'ann', 'cat'].map((key, n) => ({ key, value: `{"n":${n}}` })) })
     },
     async derive(name: string, source: string) {
-      await call('POST', '/derived-topics', { name, sql: `SELECT n FROM ${source}` })
+      await call('POST', '/derived-topics', { name, sql: `SELECT key, n FROM ${source}` })
       await caughtUp(name)
     },
     async alter(name: string, source: string, from = 'latest') {
-      await call('PATCH', `/derived-topics/${name}`, { sql: `SELECT n FROM ${source}`, from })
+      await call('PATCH', `/derived-topics/${name}`, { sql: `SELECT key, n FROM ${source}`, from })
       await caughtUp(name)
     },
     async purge(name: string) {

@@ -5,7 +5,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { urlOf } from '../admin/support.ts'
 import { bayou, fails, output } from '../cli/support.ts'
 import { eventually } from '../support/broker.ts'
-import { apiOf, caughtUp, clusterOf, consumed, create, send } from './support.ts'
+import { apiOf, caughtUp, clusterOf, consumed, create, send, stopped } from './support.ts'
 
 test('two topics become a third, from the command line to kafkajs, through a restart', async t => {
   const cluster = await clusterOf(t, 1)
@@ -34,6 +34,8 @@ test('two topics become a third, from the command line to kafkajs, through a res
     { date: 'soon', message: 'a secret' },
     { date: '2024-08-23 04:52:16 -0400', message: '3' },
   ])
+  await stopped(apiOf(broker), 'unified', /bayou derive resume unified --skip-failed/)
+  await output(env(), 'derive resume unified --skip-failed')
   await caughtUp(apiOf(broker), 'unified')
 
   const consumer = new Kafka({ brokers: [broker.address], logLevel: logLevel.NOTHING }).consumer({
@@ -63,7 +65,7 @@ test('two topics become a third, from the command line to kafkajs, through a res
   assert.match(await output(env(), 'derive errors unified'), /timezone1 +0 +1 +type +date/)
   assert.doesNotMatch((await consumed(broker, 'unified.errors')).join(), /soon|secret/)
   assert.match(await output(env(), 'derive pause unified'), /State +paused/)
-  assert.match(await output(env(), 'derive alter unified --on-error stop'), /State +paused[^]*On error +stop/)
+  assert.match(await output(env(), 'derive alter unified --on-error list'), /State +paused[^]*On error +list/)
   assert.match(await output(env(), 'derive resume unified'), /State +running/)
   assert.match(await output(env(), 'derive detach unified'), /regular topic/)
   await send(apiOf(broker), 'unified', ['anything'])

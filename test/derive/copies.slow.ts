@@ -156,7 +156,9 @@ test('fields that a query passes on', async t => {
   })
 
   await t.test('a cast declares a field, and a tombstone of a filter has no header of its record', async () => {
-    const { plan, run: step } = await compiled(job, "SELECT n::INT + 1 AS n FROM t WHERE t.kind::VARCHAR = 'a'", { t: [{ id: 1 }] })
+    const { plan, run: step } = await compiled(job, "SELECT key, headers, n::INT + 1 AS n FROM t WHERE t.kind::VARCHAR = 'a'", {
+      t: [{ id: 1 }],
+    })
     const headers = [{ key: 'by', value: Buffer.from('secret') }]
     const records = [message({ n: 1, kind: 'a' }, 'k'), message({ n: '2', kind: 'a' }, 'k'), message({ kind: 'b' }, 'k', { headers })]
     const { values, rows } = await step(records, { target: { isCompacted: true } })

@@ -32,7 +32,7 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
     await put(name, ...pairs)
   }
   const derive = async (name: string, sql: string, configs = {}) => {
-    const { warnings } = await api.call('POST /derived-topics', { name, sql, configs })
+    const { warnings } = await api.call('POST /derived-topics', { name, sql, configs, skipFiltered: false })
     await caughtUp(api, name)
     return warnings.join('\n')
   }
@@ -66,8 +66,8 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
   await Promise.all([
     t.test('a key reaches rows whose records have left, at every level, but no computed key and no later record', async () => {
       await source('a', ['ann', 1], ['bob', 2], ['ann', null])
-      await derive('a1', 'SELECT n FROM a')
-      await derive('a2', 'SELECT n FROM a1')
+      await derive('a1', 'SELECT key, n FROM a')
+      await derive('a2', 'SELECT key, n FROM a1')
       await derive('keyed', "SELECT 'ann' AS key, n FROM a WHERE n > 0")
       await trim('a', 1, 2)
       const request = { topic: 'a', keys: ['ann'] }
@@ -81,13 +81,13 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
       assert.deepEqual(keyed.rows.slice(0, 2), ['ann 1', 'ann 2'])
       assert.match(keyed.gaps, /Rows of keyed whose records had left a before, by retention/)
       assert.match(first.gaps, /Rows of a2 /)
-      assert.match(await derive('late', 'SELECT n FROM a', { 'bayou.current.table': 'true' }), /current.late may lack keys/)
+      assert.match(await derive('late', 'SELECT key, n FROM a', { 'bayou.current.table': 'true' }), /current.late may lack keys/)
     }),
 
     t.test('derived topics go back to the earlier states that a request keeps', async () => {
       await source('b', ['ann', 1], ['ann', null], ['bob', 1], ['bob', 2])
-      await derive('compacted', 'SELECT n FROM b WHERE n = 1', { 'cleanup.policy': 'compact' })
-      await derive('nulled', 'SELECT CASE WHEN "offset" <> 3 THEN value END AS value FROM b')
+      await derive('compacted', 'SELECT key, n FROM b WHERE n = 1', { 'cleanup.policy': 'compact' })
+      await derive('nulled', 'SELECT key, CASE WHEN "offset" <> 3 THEN value END AS value FROM b')
       const request = { topic: 'b', where: '"offset" IN (1, 3)' }
       await assert.rejects(api.call('POST /topics/:topic/erasures', request), /an earlier state would become current/)
       assert.equal((await api.call('POST /topics/:topic/erasures', { ...request, earlier: 'keep' })).records, 2)
@@ -97,7 +97,7 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
     t.test('the topics behind a deleted or purged one are named, and no others', async () => {
       await source('c', ['ann', 1])
       await source('unrelated', ['ann', 1])
-      for (const level of [1, 2, 3]) await derive(`c${level}`, `SELECT n FROM c${level === 1 ? '' : level - 1}`)
+      for (const level of [1, 2, 3]) await derive(`c${level}`, `SELECT key, n FROM c${level === 1 ? '' : level - 1}`)
       await api.call('POST /derived-topics/:topic/pause', { topic: 'c1' })
       assert.match((await api.call('POST /sql', { sql: 'FROM c3' })).warnings.join(), /c3 may lack rows.*c1, which is paused/)
       assert.match((await api.call('GET /derived-topics/:topic', { topic: 'c3' })).warnings.join(), /c1, which is paused/)
@@ -113,8 +113,8 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
 
   await t.test('a restored source stands for the purged one, and a restored derived topic is told of what it has missed', async () => {
     await source('d', ['ann', 1], ['bob', 2])
-    await derive('d1', 'SELECT n FROM d')
-    await derive('d2', 'SELECT n FROM d')
+    await derive('d1', 'SELECT key, n FROM d')
+    await derive('d2', 'SELECT key, n FROM d')
     const backups = join(folder, 'backups')
     await output({}, ['backup', 'create', '--store', store, backups])
     await purge('d')

@@ -48,7 +48,7 @@ test('fields and keys of derived topics', async t => {
   })
 
   await t.test('a tombstone deletes its key although the query raises an error for it', async () => {
-    const sql = "SELECT CASE WHEN id > 0 THEN id ELSE error('x') END AS id FROM t"
+    const sql = "SELECT key, CASE WHEN id > 0 THEN id ELSE error('x') END AS id FROM t"
     const { rows, failed } = await run(sql, [message({ id: 1 }, 'a'), message(null, 'a'), message({ id: 0 }, 'b')], {
       target: { isCompacted: true },
     })

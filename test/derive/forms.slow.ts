@@ -52,7 +52,7 @@ test('the forms of queries', async t => {
           const hasRows = (where: string[]) =>
             named(wrappers[(at + seed + number) % wrappers.length]!([select, ...where].join(' WHERE ')), order => {
               const columns = Object.fromEntries(items.map((item, place) => [`c${place}`, expressions[item]!(order)]))
-              return where.every(one => conditions[one]!(order) === true) ? rowsOf(order).map(row => ['k', { ...columns, ...row }]) : []
+              return where.every(one => conditions[one]!(order) === true) ? rowsOf(order).map(row => [null, { ...columns, ...row }]) : []
             })
           // A condition that no order meets proves nothing about the expressions.
           if (!(await hasRows(drawn))) await hasRows([])

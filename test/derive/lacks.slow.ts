@@ -16,42 +16,43 @@ test('what derived topics lack', async t => {
   }
   const alter = (topic: string, sql: string, more = {}) => api.call('PATCH /derived-topics/:topic', { topic, sql, ...more })
   const tried = (sql: string, more = {}) => api.call('POST /derived-topic-trials', { sql, ...more })
-  const query = (sql: string) => api.call('POST /sql', { sql })
+  const query = (sql: string) => api.call('POST /sql', { sql, allowIncomplete: true })
   const inSql = async (table: string) => (await query(`SELECT count(*) FROM ${table}`)).warnings.join('\n')
   const inStatus = async (topic: string) => (await caughtUp(api, topic)).warnings.join('\n')
   const stored = (topic: string) => [...broker.journal.state.topics.values()].find(({ name }) => name === topic)
 
-  await t.test('a current state warns if and only if it misses a truncate', async () => {
+  await t.test('a query needs asEvents if and only if it misses a truncate', async () => {
     await api.call('POST /topics', { name: 'db', partitions: 1 })
     for (const [lsn, id] of [1, null, 2].entries()) {
       const source = { connector: 'postgresql', table: 'users', lsn: lsn + 1 }
       await send(api, 'db', [{ after: id && { id }, source, op: id ? 'c' : 't', ts_ms: lsn }], id ? { key: `{"id":${id}}` } : {})
     }
     for (const [name, sql, isRight] of [
-      ['flat', 'SELECT op, after.* FROM db', false],
+      ['flat', 'SELECT key, op, after.* FROM db', false],
       ['below', 'SELECT * FROM flat', false],
-      ['unwrapped', 'SELECT after AS value FROM db WHERE value IS NOT NULL', false],
-      ['extended', 'SELECT op, after, after.id FROM db', false],
-      ['nested', 'SELECT * FROM (SELECT op, source, after FROM db) WHERE after.id > 0', false],
-      ['narrow', 'SELECT op, NULL AS before, after FROM db', true],
+      ['unwrapped', 'SELECT key, after AS value FROM db WHERE value IS NOT NULL', false],
+      ['extended', 'SELECT key, op, after, after.id FROM db', false],
+      ['nested', 'SELECT * FROM (SELECT key, op, source, after FROM db) WHERE after.id > 0', false],
+      ['narrow', 'SELECT key, op, NULL AS before, after FROM db', true],
       ['filtered', 'SELECT * FROM narrow WHERE after.id > 0', true],
-      ['own', "SELECT op, source, CASE WHEN after IS NOT NULL THEN {'id': after.id} END AS after FROM db", true],
-      ['filled', "SELECT op, source, {'id': after.id} AS after FROM db", false],
+      ['own', "SELECT key, op, source, CASE WHEN after IS NOT NULL THEN {'id': after.id} END AS after FROM db", true],
+      ['filled', "SELECT key, op, source, {'id': after.id} AS after FROM db", false],
     ] as const) {
-      await derive(name, sql)
+      if (!isRight && name !== 'below') await assert.rejects(tried(sql), { code: 'DROPS_DELETES' }, sql)
+      await derive(name, sql, { asEvents: !isRight })
       const { rows, warnings } = await query(`SELECT id FROM current.${name} ORDER BY id`)
       assert.deepEqual([rows.flat(), /may keep/.test(warnings.join())], [isRight ? [2] : [1, 2], !isRight], sql)
     }
     // A plan of 0.5.0 does not state the loss, and a later query does not undo it.
     const { id, derivation } = stored('flat')
-    const plan = JSON.stringify({ ...JSON.parse(derivation.plan), losesChanges: undefined })
+    const plan = JSON.stringify({ ...JSON.parse(derivation.plan), losesChanges: undefined, rules: undefined, readsStates: true })
     await broker.journal.append(() => [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan } }])
     assert.match(await inSql('current.flat'), /deleted or truncated/)
     await alter('flat', 'SELECT * FROM db')
     assert.match(await inSql('current.flat'), /deleted or truncated/)
   })
 
-  await t.test('alter names the descendants that it breaks, which warn until they are altered', async () => {
+  await t.test('alter names the descendants that it would break, which warn if they are resumed without a new query', async () => {
     await create(api, 'orders', [{ id: 1, amount: 150 }])
     const sql = "SELECT id, amount, {'n': id} AS box FROM orders"
     await derive('clean', sql)
@@ -68,13 +69,10 @@ test('what derived topics lack', async t => {
       assert.match((await tried(next, { alters: 'clean' })).conflicts.join('\n'), wanted, next)
     const printed = await output(env, ['derive', 'alter', 'clean', renamed, '--dry-run', '--json'])
     assert.match(JSON.parse(printed).conflicts.join(), /^costly reads amount, which/)
-    await fails(
-      bayou(env, ['derive', 'alter', 'clean', renamed], { isTerminal: true, input: 'n\n' }),
-      1,
-      /costly reads[^]*nothing was changed/,
-    )
+    await fails(bayou(env, ['derive', 'alter', 'clean', renamed]), 1, /costly reads[^]*--force/)
     assert.equal(await inStatus('costly'), '')
-    assert.match((await alter('clean', renamed)).warnings.join(), /^costly reads amount, which/)
+    assert.match(await output(env, ['derive', 'alter', 'clean', renamed, '--force', '--json']), /costly reads amount, which/)
+    await api.call('POST /derived-topics/:topic/resume', { topic: 'costly' })
     for (const said of [await inStatus('costly'), await inSql('costly')]) assert.match(said, /a field that clean no longer writes/)
     assert.equal(await inStatus('boxed'), '')
     await alter('costly', 'SELECT id FROM whole WHERE total::BIGINT > 100')
@@ -112,47 +110,47 @@ test('what derived topics lack', async t => {
       assert.match(warnings.join(), /does not get the first records of ledger/)
   })
 
-  await t.test('a nested field that sets a part of the record is named, with a cure that works', async () => {
+  await t.test('a nested field that sets a part of the record is refused, with a cure that works', async () => {
     await create(api, 'uploads', [{ object: { key: 'a.png', size: 5 }, meta: { timestamp: 1, value: 2 } }])
     for (const [sql, parts] of Object.entries({
       'SELECT object.* FROM uploads WHERE key IS NULL': 'key',
-      'SELECT object.key, meta.timestamp, meta.value FROM uploads': 'key,timestamp,value',
+      'SELECT object.key, meta.timestamp, meta.value FROM uploads': 'key',
       'SELECT key, size FROM (SELECT unnest(object) FROM uploads)': 'key',
       'SELECT object.key AS "record.key", u.timestamp, object.size FROM uploads u': '',
       'SELECT * FROM uploads': '',
     }))
-      assert.equal((await tried(sql)).warnings.flatMap(one => /nested field named (\w+)/.exec(one)?.[1] ?? []).join(), parts, sql)
+      assert.equal(
+        await tried(sql).then(
+          () => '',
+          error => /would become the (\w+)/.exec(error.message)[1],
+        ),
+        parts,
+        sql,
+      )
     const [{ key, value }] = (await tried('SELECT object.* EXCLUDE (key), object.key AS value_key FROM uploads')).records
     assert.deepEqual([key, value], [null, '{"size":5,"key":"a.png"}'])
   })
 
-  await t.test('a filter over events into a compacted topic warns, and can skip records', async () => {
+  await t.test('a filter over events into a compacted topic deletes keys only if it is told to', async () => {
     await api.call('POST /topics', { name: 'events', partitions: 1 })
     const drive = () => send(api, 'events', [{ type: 'gps', lat: 52 }, { type: 'door' }], { key: 'van' })
-    const [sql, row] = ["SELECT lat FROM events WHERE type = 'gps'", '{"lat":52}']
+    const [sql, row] = ["SELECT key, lat FROM events WHERE type = 'gps'", '{"lat":52}']
     await drive()
-    const [ofKeys, ...others] = (await derive('deleting', sql, { configs: { 'cleanup.policy': 'compact' } })).warnings
-    const said = others.join('\n')
-    assert.match(ofKeys, /^Readers of deleting see the key/)
-    assert.match(said, /^A record of events that yields no row becomes a tombstone[^\n]*$/)
-    assert.equal(await inStatus('deleting'), said)
+    await derive('deleting', sql, { configs: { 'cleanup.policy': 'compact' } })
     await fails(bayou(env, 'derive alter deleting --skip-filtered'), 2, /require a query/)
     await output(env, ['derive', 'alter', 'deleting', sql, '--no-skip-filtered'])
     await output(env, ['derive', 'create', 'skipping', sql, '--skip-filtered', '-c', 'cleanup.policy=compact'])
     await output(env, ['derive', 'alter', 'skipping', sql])
     await drive()
-    assert.deepEqual([await inStatus('deleting'), await derivedValues(broker, 'deleting')], ['', [row, null, row, null]])
+    assert.deepEqual([await inStatus('deleting'), await derivedValues(broker, 'deleting')], ['', [row, row, null]])
     assert.deepEqual([await inStatus('skipping'), await derivedValues(broker, 'skipping')], ['', [row, row]])
     assert.equal(JSON.parse(stored('skipping').derivation.plan).skipsFiltered, true)
-    assert.match(
-      (await tried('SELECT lat FROM deleting WHERE lat > 0', { skipFiltered: true })).warnings.join(),
-      /deletes of deleting do not/,
-    )
+    await assert.rejects(tried('SELECT key, lat FROM deleting WHERE lat > 0', { skipFiltered: true }), /that deleting deletes would stay/)
   })
 
   await t.test('failed records warn in SQL and in descendants, but not in a later topic of the same name', async () => {
     await create(api, 'texts', [{ n: '1' }, { n: 'x' }])
-    await derive('numbers', 'SELECT n::BIGINT AS n FROM texts')
+    await derive('numbers', 'SELECT n::BIGINT AS n FROM texts', { onError: 'list' })
     await derive('child', 'SELECT n FROM numbers')
     const { said } = await derive('grandchild', 'SELECT n FROM child')
     await alter('numbers', 'SELECT id AS n FROM orders')

@@ -61,7 +61,7 @@ test('queries of derived topics', async t => {
       "SELECT COLUMNS('.*') FROM t": /COLUMNS/,
       "SELECT * LIKE 'v%' FROM t": /star in an expression/,
       'SELECT #6 FROM t': /position/,
-      'SELECT * EXCLUDE (key) FROM t': /keeps that part/,
+      'SELECT * EXCLUDE (key) FROM t': /stands only for fields/,
       'SELECT value, id FROM t': /beside the column value/,
       'SELECT key FROM t': /without a column for the message/,
       'SELECT email AS timestamp, id FROM t': /cannot be VARCHAR/,
@@ -276,8 +276,10 @@ test('queries of derived topics', async t => {
     const [records, target] = [[message(order, 'k', { headers })], { partitions: 7 }]
     const rowOf = async (sql: string) => (await (await query(sql)).run(records, { target })).rows[0]
     const usual = { partition: 0, key: 'k', value: '{"id":1}', timestamp: 1000, headers: ['trace=h', 'bayou.origin=id:0:0'] }
-    assert.deepEqual(await rowOf('SELECT id FROM t'), usual)
-    assert.deepEqual(await rowOf('SELECT key, id FROM t'), usual)
+    const selected = { ...usual, key: null, headers: ['bayou.origin=id:0:0'] }
+    for (const item of ['id', 'id + 0 AS id']) assert.deepEqual(await rowOf(`SELECT ${item} FROM t`), selected)
+    assert.deepEqual(await rowOf('SELECT key, headers, id FROM t'), usual)
+    assert.deepEqual((await rowOf('SELECT value FROM t')).headers, ['__value_schema_id=h', 'bayou.origin=id:0:0'])
     assert.deepEqual((await rowOf('SELECT * FROM t')).headers, ['trace=h', '__value_schema_id=h', 'bayou.origin=id:0:0'])
     assert.deepEqual(
       await rowOf("SELECT user.name AS key, to_timestamp(price) AS timestamp, MAP {'a': id} AS headers, 'é' AS value FROM t"),
@@ -294,7 +296,7 @@ test('queries of derived topics', async t => {
       key: null,
       headers: ['bayou.origin=id:0:0'],
     })
-    assert.equal((await rowOf('SELECT id FROM t UNION ALL SELECT id FROM u')).partition, partitionOfKey(Buffer.from('k'), 7))
+    assert.equal((await rowOf('SELECT key, id FROM t UNION ALL SELECT key, id FROM u')).partition, partitionOfKey(Buffer.from('k'), 7))
     const mixed = await (await query('SELECT key, id FROM t UNION ALL SELECT encode(email), id FROM t')).run(records)
     assert.deepEqual(
       mixed.rows.map(({ key }) => key),
@@ -309,8 +311,8 @@ test('queries of derived topics', async t => {
       const { rows, failed } = await (await query(sql)).run(records, { target: { isCompacted } })
       return [...rows.map(({ key, value }) => `${String(key)} ${String(value)}`), ...failed]
     }
-    assert.deepEqual(await run('SELECT id FROM t', false), ['a {"id":1}', 'b null', 'c {"id":0}', 'null {"id":1}'])
-    assert.deepEqual(await run('SELECT id FROM t WHERE id > 0', false), ['a {"id":1}', 'null {"id":1}'])
-    assert.deepEqual(await run('SELECT id FROM t WHERE id > 0', true), ['a {"id":1}', 'b null', 'c null', '3 key'])
+    assert.deepEqual(await run('SELECT key, id FROM t', false), ['a {"id":1}', 'b null', 'c {"id":0}', 'null {"id":1}'])
+    assert.deepEqual(await run('SELECT key, id FROM t WHERE id > 0', false), ['a {"id":1}', 'null {"id":1}'])
+    assert.deepEqual(await run('SELECT key, id FROM t WHERE id > 0', true), ['a {"id":1}', 'b null', 'c null', '3 key'])
   })
 })

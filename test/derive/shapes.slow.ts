@@ -1,6 +1,7 @@
 /** What a definition makes of its topic: types, retention, deletes and fields. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { changeDerivation } from '../../src/http/api/derived/changes.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { encodeCommit } from '../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
@@ -21,7 +22,7 @@ test('the shapes of derived topics', async t => {
     await caughtUp(api, name)
     return { ...created, said: created.warnings.join('\n') }
   }
-  const query = (sql: string) => api.call('POST /sql', { sql })
+  const query = (sql: string) => api.call('POST /sql', { sql, allowIncomplete: true })
 
   await t.test('the table has the rows and the types that SQL has for the query, also after alter', async () => {
     const hints = { 'bayou.value.json.hints': 'price:decimal(9,2),ms:epoch-millis' }
@@ -112,7 +113,7 @@ test('the shapes of derived topics', async t => {
   })
 
   await t.test('rows with their own time have the retention of their source, and a time that SQL takes for a text is named', async () => {
-    await create(api, 'events', [{ seen: '2020-01-01T00:00:00Z', id: 1 }], { 'retention.ms': '3600000' })
+    await create(api, 'events', [{ seen: '2020-01-01T00:00:00Z', id: 1 }], { 'retention.ms': '3600000', 'bayou.value.format': 'bytes' })
     const sql = 'SELECT epoch_ms(seen) AS timestamp, id FROM events'
     const { configs, said } = await derive('timed', sql)
     assert.equal(configs['retention.ms'], '3600000')
@@ -122,10 +123,9 @@ test('the shapes of derived topics', async t => {
   await t.test('deletes reach a join with VALUES, and a filter of the changes of a database', async () => {
     await api.call('POST /topics', { name: 'users', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
     await send(api, 'users', [{ land: 'fr' }, { land: 'xx' }, null], { key: 'ann' })
-    const joined = "SELECT label FROM users JOIN (VALUES ('fr', 'France')) c(land, label) USING (land)"
+    const joined = "SELECT key, label FROM users JOIN (VALUES ('fr', 'France')) c(land, label) USING (land)"
     await derive('labelled', joined)
-    assert.deepEqual(await derivedValues(broker, 'labelled'), ['{"label":"France"}', null, null])
-    assert.match((await derive('stream', joined, { configs: { 'cleanup.policy': 'delete' } })).said, /deletes of users do not reach stream/)
+    assert.deepEqual(await derivedValues(broker, 'labelled'), ['{"label":"France"}', null])
 
     await api.call('POST /topics', { name: 'db', partitions: 1, configs: auto })
     let lsn = 0
@@ -144,15 +144,14 @@ test('the shapes of derived topics', async t => {
     await change('d', 2)
     await change('u', 3, 'fr')
     await derive('german', "SELECT * FROM db WHERE after.land = 'de'")
-    await derive('valued', "SELECT * EXCLUDE (ts_ms) FROM db WHERE db.after.value > 0 AND after.land = 'de'")
+    await derive('valued', "SELECT key, * EXCLUDE (ts_ms) FROM db WHERE db.after.value > 0 AND after.land = 'de'")
     for (const topic of ['german', 'valued']) assert.deepEqual((await query(`SELECT id FROM current.${topic}`)).rows, [[1]], topic)
     await change('t', null)
     for (const topic of ['german', 'valued']) {
       await caughtUp(api, topic)
       assert.deepEqual((await query(`SELECT id FROM current.${topic}`)).rows, [], topic)
     }
-    const { warnings } = await api.call('POST /derived-topic-trials', { sql: "SELECT * FROM db WHERE op <> 'r' AND after.land = 'de'" })
-    assert.match(warnings.join(), /The deletes of db do not reach .*A truncate of db has no fields/)
+    await assert.rejects(derive('newer', "SELECT * FROM db WHERE op <> 'r' AND after.land = 'de'"), /would drop a truncate of db/)
   })
 
   const configure = (topic: string, configs: object) => api.call('PATCH /topics/:topic/configs', { topic, configs })
@@ -161,7 +160,7 @@ test('the shapes of derived topics', async t => {
 
   await t.test('the current state of a topic that deletes do not reach has a warning, also below it and after later changes', async () => {
     const inStatus = async (topic: string) => blamed((await caughtUp(api, topic)).warnings)
-    await derive('upserts', "SELECT * FROM db WHERE op <> 'd'")
+    await derive('upserts', "SELECT * FROM db WHERE op <> 'd'", { asEvents: true })
     await derive('copied', 'SELECT * FROM upserts')
     assert.deepEqual([await inStatus('upserts'), await inSql('upserts'), await inSql('current.german')], [[], [], []])
     for (const topic of ['upserts', 'copied']) {
@@ -174,27 +173,22 @@ test('the shapes of derived topics', async t => {
     await api.call('PATCH /derived-topics/:topic', { topic: 'upserts', sql: 'SELECT * FROM db' })
     assert.deepEqual(await inStatus('upserts'), ['upserts'])
 
-    await derive('flat', 'SELECT after.land FROM db')
-    await derive('french', "SELECT land FROM flat WHERE land = 'fr'")
-    assert.deepEqual([await inSql('current.flat'), await inSql('current.french')], [[], ['french']])
-
-    await derive('alive', 'SELECT land FROM users WHERE value IS NOT NULL')
-    assert.deepEqual(await inSql('current.alive'), [])
+    await derive('alive', 'SELECT key, land FROM users WHERE value IS NOT NULL')
     await configure('alive', { 'cleanup.policy': 'delete' })
-    assert.deepEqual(await inSql('current.alive'), ['alive'])
+    assert.deepEqual(await inSql('current.alive'), [])
 
     // A plan of 0.4.0 states nothing about deletes, and makes no tombstones.
     await broker.journal.append(({ topics }) => {
       const { id, derivation } = [...topics.values()].find(({ name }) => name === 'german')
-      const { mayDrop, readsStates, passesDeletes, ...plan } = JSON.parse(derivation.plan)
-      assert.deepEqual([mayDrop, readsStates, passesDeletes], [true, true, true])
+      const { mayDrop, readsStates, rules, ...plan } = JSON.parse(derivation.plan)
+      assert.deepEqual([mayDrop, readsStates, rules.deleting], [true, true, [0]])
       return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify({ ...plan, v: 1 }) } }]
     })
     assert.deepEqual(await inSql('current.german'), ['german'])
 
     await api.call('POST /topics', { name: 'visits', partitions: 1 })
     await send(api, 'visits', [{ n: 1 }], { key: 'ann' })
-    await derive('first', 'SELECT n FROM visits WHERE n = 1')
+    await derive('first', 'SELECT key, n FROM visits WHERE n = 1')
     assert.deepEqual(await inSql('current.first'), [])
     await configure('visits', { 'cleanup.policy': 'compact' })
     assert.deepEqual(await inSql('current.first'), ['first'])
@@ -205,41 +199,45 @@ test('the shapes of derived topics', async t => {
     await send(api, 'staff', [{ id: 1, tag: { key: 'a' } }, null], { key: 'ann' })
     for (const [name, sql, kept] of [
       ['by_id', 'SELECT id AS key, id FROM staff', 1],
-      ['by_member', 'SELECT tag.key, id FROM staff', 1],
+      ['by_member', 'SELECT tag.key AS key, id FROM staff', 1],
       ['by_both', 'SELECT concat(decode(key), id) AS key, id FROM staff', 1],
       ['by_inner', 'SELECT key, id FROM (SELECT id AS key, id FROM staff)', 1],
       ['by_branch', 'SELECT key, id FROM staff UNION ALL SELECT encode(tag.key), id FROM staff', 1],
       ['by_key', "SELECT id, 'a' || decode(p.key) AS key FROM staff p", 0],
     ] as const) {
-      const { said } = await derive(name, sql)
+      if (kept) await assert.rejects(derive(name, sql), /that staff deletes would stay/, sql)
+      await derive(name, sql, { asEvents: kept === 1 })
       const { rows, warnings } = await query(`SELECT id FROM current.${name}`)
-      assert.deepEqual([rows.length, blamed(warnings).length, Number(/deletes of staff/.test(said))], [kept, kept, kept], sql)
+      assert.deepEqual([rows.length, blamed(warnings).length], [kept, kept], sql)
     }
   })
 
-  await t.test('a filter drops the deletes of a union of changes, of flattened changes, and of a source with a current state', async () => {
-    await create(api, 'db2', [{ op: 'c', after: { land: 'de' }, ts_ms: 1 }])
+  await t.test('a filter passes on the deletes of flattened changes, and of a source with a current state', async () => {
     await create(api, 'flattened', [{ land: 'de', __deleted: 'false' }])
     await create(api, 'kept', [{ land: 'de' }], { ...auto, 'bayou.current.table': 'true' })
-    for (const [name, sql] of Object.entries({
-      of_union: "SELECT after.land FROM db WHERE after.land = 'de' UNION ALL SELECT after.land FROM db2",
-      of_flattened: "SELECT land FROM flattened WHERE land = 'de'",
-      of_kept: "SELECT land FROM kept WHERE land = 'de'",
-    })) {
-      await derive(name, sql)
-      assert.deepEqual(await inSql(`current.${name}`), [name])
+    for (const source of ['flattened', 'kept']) {
+      await derive(
+        `of_${source}`,
+        `SELECT key, land FROM ${source} WHERE land = 'de'${source === 'kept' ? '' : " AND __deleted = 'false'"}`,
+      )
+      await send(api, source, [{ land: 'de', __deleted: 'false' }, null], { key: 'ann' })
+      assert.deepEqual((await derivedValues(broker, `of_${source}`)).slice(1), ['{"land":"de"}', null])
     }
+    await assert.rejects(derive('of_union', "SELECT * FROM db WHERE after.land = 'de' UNION ALL SELECT * FROM german"), /drop a truncate/)
   })
 
-  await t.test('a query that leaves out the mark of flattened deletes says so', async () => {
-    const said = async (items: string) =>
-      (await api.call('POST /derived-topic-trials', { sql: `SELECT ${items} FROM flattened` })).warnings.join()
-    assert.match(await said('land'), /The rows lack __deleted, so the deletes of flattened look like other rows/)
-    for (const items of ['*', 'land, __deleted', '* EXCLUDE (land)']) assert.doesNotMatch(await said(items), /The rows lack/)
+  await t.test('a query that leaves out the mark of flattened deletes is refused', async () => {
+    const tried = (items: string) => api.call('POST /derived-topic-trials', { sql: `SELECT ${items} FROM flattened` })
+    await assert.rejects(tried('key, land'), /the deletes of flattened would look like other rows/)
+    for (const items of ['*', 'key, land, __deleted', 'key, * EXCLUDE (land)']) await tried(items)
   })
 
-  await t.test('a policy that is changed back leaves a warning if records were read meanwhile', async () => {
-    await derive('flipped', 'SELECT id FROM staff WHERE id > 0')
+  await t.test('a policy that is changed back leaves a warning if an earlier query has read records meanwhile', async () => {
+    await derive('flipped', 'SELECT key, id FROM staff WHERE id > 0')
+    await changeDerivation(broker.services, broker.services.topics.byName('flipped')!, current => ({
+      ...current,
+      plan: JSON.stringify({ ...JSON.parse(current.plan), rules: undefined }),
+    }))
     await send(api, 'staff', [{ id: 2 }], { key: 'bob' })
     for (const values of [[], [null]]) {
       await caughtUp(api, 'flipped')
@@ -258,12 +256,12 @@ test('the shapes of derived topics', async t => {
     await create(api, 'sums', [{ op: 'add' }])
     for (const [name, sql, warned] of [
       ['additions', "SELECT op FROM sums WHERE op = 'add'", []],
-      ['insertions', "SELECT op FROM db WHERE op = 'c'", ['insertions']],
+      ['insertions', "SELECT key, op FROM db WHERE op = 'c'", ['insertions']],
     ] as const) {
-      await derive(name, sql)
+      await derive(name, sql, { asEvents: true })
       await broker.journal.append(({ topics }) => {
         const { id, derivation } = [...topics.values()].find(topic => topic.name === name)
-        const { mayDrop: _may, readsStates: _reads, droppedDeletes: _dropped, ...plan } = JSON.parse(derivation.plan)
+        const { mayDrop: _may, readsStates: _reads, droppedDeletes: _dropped, rules: _rules, ...plan } = JSON.parse(derivation.plan)
         return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify({ ...plan, v: 1 }) } }]
       })
       assert.deepEqual(await inSql(`current.${name}`), warned)
@@ -344,12 +342,12 @@ test('the shapes of derived topics', async t => {
 
   await t.test('an empty derived topic has no fields if it copies one without the hint that gave it its type', async () => {
     await create(api, 'clicks', [{ at: { ms: 1e12 } }], { 'bayou.value.json.hints': 'at.ms:epoch-millis' })
-    await derive('united', 'SELECT "at" AS seen FROM clicks UNION ALL SELECT NULL FROM staff', { from: 'latest' })
-    const tried = () => api.call('POST /derived-topic-trials', { sql: 'SELECT seen.ms FROM united' })
+    await derive('united', 'SELECT key, "at" AS seen FROM clicks UNION ALL SELECT key, NULL FROM staff', { from: 'latest' })
+    const tried = () => api.call('POST /derived-topic-trials', { sql: 'SELECT key, seen.ms FROM united' })
     await assert.rejects(tried(), /"seen" not found/)
     await send(api, 'clicks', [{ at: { ms: 1e12 } }])
     await caughtUp(api, 'united')
-    assert.deepEqual((await tried()).columns, [{ name: 'ms', type: 'BIGINT' }])
+    assert.deepEqual((await tried()).columns[1], { name: 'ms', type: 'BIGINT' })
   })
 
   await t.test('a declared name is explained, and a refused alter changes no hint', async () => {

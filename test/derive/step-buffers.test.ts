@@ -53,8 +53,8 @@ test('a step shows no bytes of the step before', async t => {
   const below = (bound: number): number => Math.floor(random() * bound)
   const sample = { t: [{ s: 'x' }] }
   const queries = [
-    await compiled(job, 'SELECT s FROM t', sample),
-    await compiled(job, "SELECT s || '' AS s, key FROM t", sample),
+    await compiled(job, 'SELECT key, headers, s FROM t', sample),
+    await compiled(job, "SELECT s || '' AS s, key, headers FROM t", sample),
     await compiled(job, 'SELECT * FROM t WHERE len(s) >= 0', sample),
   ]
   for (let step = 0; step < 18; step++) {

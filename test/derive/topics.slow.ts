@@ -43,10 +43,9 @@ test('derived topics in one broker', async t => {
     const wide = Object.fromEntries(Array.from({ length: 1200 }, (_, at) => [`f${at}`, at]))
     await api.call('POST /topics', { name: 'wide', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
     await send(api, 'wide', [wide], { key: 'k' })
-    const { warnings } = await derive('narrow', 'SELECT * EXCLUDE (f0) FROM wide')
+    const { warnings } = await derive('narrow', 'SELECT key, * EXCLUDE (f0) FROM wide')
     assert.match(warnings.join(), /stands for f1, f2, .* more\..*only null.*fields of wide have no column/)
-    assert.match((await alter('SELECT unnest([f1, f2]) AS n FROM wide')).warnings.join(), /only the last of them stays/)
-    assert.deepEqual((await alter('SELECT f1 FROM wide')).warnings, [])
+    assert.deepEqual((await alter('SELECT key, f1 FROM wide')).warnings, [])
     await create(api, 'narrow.errors', ids(1))
     await refused(alter('SELECT id FROM "narrow.errors"'), 400, 'INVALID_SQL', /cycle/)
     await create(api, 'loop.errors', ids(1))
@@ -106,12 +105,12 @@ test('derived topics in one broker', async t => {
     await api.call('POST /topics', { name: 'users', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
     await send(api, 'users', [{ age: 20 }, { age: 10 }], { key: 'ann' })
     await refused(
-      derive('adults', 'SELECT age AS key, age FROM users', { configs: { 'cleanup.policy': 'compact' } }),
+      derive('adults', 'SELECT age AS key, age FROM users', { asEvents: true, configs: { 'cleanup.policy': 'compact' } }),
       400,
       'INVALID_INPUT',
       /new key/,
     )
-    await derive('adults', 'SELECT age FROM users WHERE age >= 18')
+    await derive('adults', 'SELECT key, age FROM users WHERE age >= 18')
     await api.call('POST /topics/:topic/partitions', { topic: 'users', partitions: 3 })
     await send(api, 'users', [{ age: 30 }], { key: 'bob', partition: 2 })
     assert.deepEqual([await derivedValues(broker, 'adults'), await consumed(broker, 'adults', 2)], [['{"age":20}', null], ['{"age":30}']])
@@ -134,7 +133,7 @@ test('derived topics in one broker', async t => {
       { name: 'name', type: 'string' },
     ]
     await create(api, 'avro', [await avro([n, name], { n: 1, name: 'a' })], { 'bayou.value.format': 'auto' })
-    await derive('of-avro', 'SELECT n + 0 AS n, name FROM avro')
+    await derive('of-avro', 'SELECT n + 0 AS n, name FROM avro', { onError: 'list' })
     await derive('copied', 'SELECT n, name FROM avro')
     await send(api, 'avro', [
       await avro([n, { name: 'title', type: 'string', aliases: ['name'] }], { n: 2, title: 'b' }),
@@ -171,7 +170,7 @@ test('derived topics in one broker', async t => {
       'times',
       records.map(one => Buffer.concat([prefix, avsc.Type.forSchema(schema).toBuffer(one)])),
     )
-    await derive('of-times', 'SELECT one, list, text FROM times')
+    await derive('of-times', 'SELECT one, list, text FROM times', { onError: 'list' })
     assert.deepEqual(await derivedValues(broker, 'of-times'), [
       JSON.stringify({ one: '1970-01-01T00:00:00.000001001Z', list: [usual.text], text: usual.text }),
       JSON.stringify({ one: '1970-01-01T00:00:00.000001001Z', list: [usual.text, '1970-01-01T00:00:00.000001001Z'], text: usual.text }),
@@ -215,7 +214,7 @@ test('a derived topic has the rights of its owner, and its readers need none on 
     acls: [{ principal: `User:${user}`, operation, resourceType: 'TOPIC', resourceName, patternType: 'PREFIXED', host: '127.0.0.1' }],
   })
   await create(admin, 'people', [{ id: '1' }, { id: 'a secret' }])
-  const definition = { name: 'masked', sql: 'SELECT id::INT AS id FROM people' }
+  const definition = { name: 'masked', sql: 'SELECT id::INT AS id FROM people', onError: 'list' }
   await refused(ann.call('POST /derived-topics', definition), 403, 'TOPIC_AUTHORIZATION_FAILED')
   await admin.call('POST /acls', acl('ann', 'ALL', 'masked'))
   await refused(ann.call('POST /derived-topics', definition), 404, 'UNKNOWN_TOPIC_OR_PARTITION')

@@ -15,6 +15,13 @@ const pairs = "t, unnest(string_split(email, '&')) u(pair)"
 test('names and masks in queries', async t => {
   const job = await jobInProcess(t)
   const query = (sql: string) => compiled(job, sql, { t: [person], u: [person] })
+  /** Reviews a query as an earlier release has stored it. */
+  const lostMaskOf = async (sql: string) => {
+    const sources = ['t', 'u'].map(name => ({ paths: [[name]], fields }))
+    const plan = await job.derive('compile', { sql, sources, copiesParts: true })
+    return (await job.derive('review', { sql, columns: plan.columns, sources: plan.sources })).lostMask
+  }
+  const fields = (await query('SELECT *, 1 AS one FROM t')).plan.sources[0].named
   const rowOf = async (sql: string) => {
     const { rows, failed } = await (await query(sql)).run([message(person, 'secret')])
     assert.deepEqual([rows.length, failed], [1, []], sql)
@@ -53,7 +60,7 @@ test('names and masks in queries', async t => {
     assert.deepEqual(JSON.parse((await rowOf(star)).value), { id: 2, email: 3, z: person.at })
   })
 
-  await t.test('a mask that would be lost is refused, with the form that works', async () => {
+  await t.test('a mask that does not reach the result hides the part all the same, and is found in an earlier query', async () => {
     for (const sql of [
       'WITH m AS (SELECT id, NULL AS key FROM t) SELECT id FROM m',
       'SELECT id FROM (SELECT id, NULL AS "HEADERS" FROM t)',
@@ -66,14 +73,13 @@ test('names and masks in queries', async t => {
       'WITH m(id, key) AS (SELECT id, NULL FROM t) SELECT id FROM m',
       'SELECT id FROM (SELECT id, NULL FROM t) AS m(id, headers)',
       'SELECT id, email FROM t UNION ALL SELECT id, NULL AS key FROM u',
-      'SELECT *, NULL AS key FROM (SELECT id, key FROM t)',
+      'SELECT * EXCLUDE (key) FROM (SELECT id, key FROM t)',
       "SELECT id FROM (SELECT id, MAP {'secret': 'p'}[decode(key)] AS key FROM t)",
       'SELECT id FROM (SELECT id, TRY_CAST(decode(key) AS INT) AS key FROM t)',
       'SELECT id FROM (SELECT id, TRY_CAST(decode(key) AS INT)::VARCHAR AS key FROM t)',
       'SELECT id FROM (SELECT id, md5(key) AS key FROM t, unnest(items) u(item))',
       'WITH a AS (FROM t), m AS (SELECT id, NULL AS key FROM a) SELECT id FROM m',
       "SELECT id FROM (SELECT id, email || 'key' AS key FROM t)",
-      'SELECT * FROM (SELECT user.*, NULL AS key FROM t)',
       ...["'x'", 'sha256(email)', 'left(decode(key), 2)'].map(mask => `SELECT n FROM (SELECT id + 1 AS n, ${mask} AS key FROM t)`),
       'WITH m(n, key) AS (SELECT id + 1, md5(email) FROM t) SELECT n FROM m',
       ...["'user-' || id AS key", 'id AS key', 'left(email, 1) AS key', "MAP {'id': id::VARCHAR} AS headers"].map(
@@ -81,43 +87,41 @@ test('names and masks in queries', async t => {
       ),
       "WITH p AS (SELECT split_part(email, '@', 2) AS key, split_part(email, '@', 1) AS name FROM t) SELECT name FROM p",
       ...["'user-' || id", "split_part(pair, '=', 1)"].map(mask => `SELECT pair FROM (SELECT pair, ${mask} AS key FROM ${pairs})`),
-    ])
-      await assert.rejects(query(sql), { message: /readers would get the (key|headers) of the source/, hint: /outermost SELECT/ }, sql)
+    ]) {
+      assert.deepEqual((await query(sql)).plan.omits, ['key', 'headers'], sql)
+      assert.match(await lostMaskOf(sql), /^(key|headers)$/, sql)
+    }
+    for (const sql of ['SELECT *, NULL AS key FROM (SELECT id, key FROM t)', 'SELECT * FROM (SELECT user.*, NULL AS key FROM t)'])
+      await assert.rejects(query(sql), /two columns key/)
     for (const select of ['*', 'id, key', '* EXCLUDE (key), NULL AS key'])
       assert.equal((await rowOf(`WITH m AS (SELECT id, NULL AS key FROM t) SELECT ${select} FROM m`)).key, null)
   })
 
-  await t.test('an inner column of that name which the query reads, or splits from a pair, gets a warning at most', async () => {
-    const lost = {
-      [`WITH p AS (SELECT split_part(pair, '=', 1) AS key, split_part(pair, '=', 2) AS v FROM ${pairs}) SELECT v FROM p`]: ['key'],
-      [`WITH p(headers, v) AS (SELECT split(pair, '=')[1], split(pair, '=')[2] FROM ${pairs}) SELECT v FROM p`]: ['headers'],
-      'SELECT key AS pseudonym FROM (SELECT md5(key) AS key FROM t)': ['key'],
-      'SELECT * EXCLUDE (key) FROM (SELECT id, key FROM t)': ['key'],
-      'SELECT id FROM (SELECT id, 0 AS timestamp FROM t)': ['timestamp'],
-      "SELECT id FROM (SELECT id, decode(key) AS key FROM t) WHERE key <> ''": [],
-      'SELECT id FROM (SELECT id, t.key AS key, headers FROM t)': [],
-      'SELECT id FROM (SELECT id, decode(key) AS key FROM t)': [],
-      'SELECT id FROM (SELECT id, [user][1].key AS key FROM t)': [],
-      'SELECT id FROM (SELECT id, key::VARCHAR AS key FROM t)': [],
-      'SELECT id FROM (SELECT id, key.decode()::TEXT AS key FROM t)': [],
-      'WITH s(a, b) AS (SELECT email AS key, id FROM t) SELECT a, b FROM s': ['key'],
-      'SELECT a, b FROM (SELECT email AS key, id FROM t) s(a, b)': ['key'],
-      'SELECT id, email AS label FROM t UNION ALL SELECT id, email AS key FROM u': ['key'],
-      'SELECT key AS attr FROM (SELECT user.key FROM t UNION ALL SELECT NULL AS key FROM u)': ['key'],
-      "SELECT headers ->> 'host' AS host FROM (SELECT decode(value) -> 'headers' AS headers FROM t)": [],
-      'WITH c(code) AS (VALUES (1)), l AS (SELECT code + 1 AS key, code FROM c) SELECT id FROM t JOIN l ON code = id': [],
-      "SELECT key AS attr FROM (SELECT 'name' AS key FROM t UNION ALL SELECT NULL AS key FROM u)": ['key'],
-      'SELECT user.* EXCLUDE (key), user.key AS value_key FROM t': [],
-      "SELECT label FROM t JOIN (VALUES (1, 'a', 'b')) AS v(id, key, label) USING (id)": [],
-      "SELECT {'key': id} AS pair, struct_pack(key := id) AS other FROM t": [],
-      'SELECT *, NULL AS key FROM (SELECT id AS key_1 FROM t)': [],
-    }
-    for (const [sql, parts] of Object.entries(lost))
-      assert.deepEqual(
-        (await query(sql)).plan.lostParts,
-        parts.map(part => ({ part, isMask: false })),
-        sql,
-      )
+  await t.test('an inner column of that name which the query reads, or splits from a pair, is no mask', async () => {
+    const unmasked = [
+      `WITH p AS (SELECT split_part(pair, '=', 1) AS key, split_part(pair, '=', 2) AS v FROM ${pairs}) SELECT v FROM p`,
+      `WITH p(headers, v) AS (SELECT split(pair, '=')[1], split(pair, '=')[2] FROM ${pairs}) SELECT v FROM p`,
+      'SELECT key AS pseudonym FROM (SELECT md5(key) AS key FROM t)',
+      'SELECT id FROM (SELECT id, 0 AS timestamp FROM t)',
+      "SELECT id FROM (SELECT id, decode(key) AS key FROM t) WHERE key <> ''",
+      'SELECT id FROM (SELECT id, t.key AS key, headers FROM t)',
+      'SELECT id FROM (SELECT id, decode(key) AS key FROM t)',
+      'SELECT id FROM (SELECT id, [user][1].key AS key FROM t)',
+      'SELECT id FROM (SELECT id, key::VARCHAR AS key FROM t)',
+      'SELECT id FROM (SELECT id, key.decode()::TEXT AS key FROM t)',
+      'WITH s(a, b) AS (SELECT email AS key, id FROM t) SELECT a, b FROM s',
+      'SELECT a, b FROM (SELECT email AS key, id FROM t) s(a, b)',
+      'SELECT id, email AS label FROM t UNION ALL SELECT id, email AS key FROM u',
+      'SELECT key AS attr FROM (SELECT user.key FROM t UNION ALL SELECT NULL AS key FROM u)',
+      "SELECT headers ->> 'host' AS host FROM (SELECT decode(value) -> 'headers' AS headers FROM t)",
+      'WITH c(code) AS (VALUES (1)), l AS (SELECT code + 1 AS key, code FROM c) SELECT id FROM t JOIN l ON code = id',
+      "SELECT key AS attr FROM (SELECT 'name' AS key FROM t UNION ALL SELECT NULL AS key FROM u)",
+      'SELECT user.* EXCLUDE (key), user.key AS value_key FROM t',
+      "SELECT label FROM t JOIN (VALUES (1, 'a', 'b')) AS v(id, key, label) USING (id)",
+      "SELECT {'key': id} AS pair, struct_pack(key := id) AS other FROM t",
+      'SELECT *, NULL AS key FROM (SELECT id AS key_1 FROM t)',
+    ]
+    for (const sql of unmasked) assert.equal(await lostMaskOf(sql), null, sql)
   })
 
   await t.test('the aliases of text functions read the text of the producer', async () => {
@@ -134,12 +138,12 @@ test('definitions of views', async t => {
   /** Gives a topic another text of its query, and a plan as 0.8.0 has stored it. */
   const setEarlier = (name: string, sql: string) =>
     changeDerivation(broker.services, broker.services.topics.byName(name)!, current => {
-      const { isChecked: _, ...plan } = planOf(current)
+      const { isChecked: _, rules: _rules, ...plan } = planOf(current)
       return { ...current, sql, plan: planText(plan) }
     })
   await create(api, 't', [person])
 
-  await t.test('an earlier plan with a misread name stops, and one with a lost mask goes on with a warning', async () => {
+  await t.test('an earlier plan with a misread name or a lost mask stops', async () => {
     const masked = (select: string) => `SELECT ${select} FROM (SELECT id, NULL AS key FROM t)`
     const earlier = { misread: overOne('"1 + sum"'), unmasked: masked('id'), plain: 'SELECT "id" FROM t WHERE key IS NULL' }
     for (const [name, sql] of Object.entries(earlier)) {
@@ -149,7 +153,7 @@ test('definitions of views', async t => {
     await send(api, 't', [person])
     await stopped(api, 'misread', /misread a quoted name/)
     assert.deepEqual(await consumed(broker, 'misread'), [])
-    assert.match((await caughtUp(api, 'unmasked')).warnings.join(), /readers get the key of the source/)
+    await stopped(api, 'unmasked', /tries to hide the key/)
     assert.deepEqual((await caughtUp(api, 'plain')).warnings, [])
     await alter('misread', 'SELECT id FROM t')
     await alter('unmasked', masked('*'))
@@ -157,26 +161,6 @@ test('definitions of views', async t => {
       assert.deepEqual((await caughtUp(api, name)).warnings, [])
       assert.deepEqual(await consumed(broker, name), ['{"id":1}'])
     }
-  })
-
-  await t.test('a filter that makes tombstones says who sees their keys', async () => {
-    await api.call('POST /topics', { name: 'states', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
-    await send(api, 'states', [person], { key: 'k' })
-    await create(api, 'changes', [{ op: 'c', source: { connector: 'postgresql' }, before: null, after: { id: 1 } }])
-    const says = async (sql: string, more = {}) =>
-      /Readers of .* see the key .* --skip-filtered/.test((await api.call('POST /derived-topic-trials', { sql, ...more })).warnings.join())
-    const filter = 'SELECT id FROM states WHERE id = 2'
-    assert.deepEqual([await says(filter), await says('SELECT * FROM changes WHERE after.id = 2')], [true, true])
-    assert.deepEqual(
-      [await says(filter, { skipFiltered: true }), await says('SELECT id FROM states'), await says('SELECT id FROM t WHERE id = 2')],
-      [false, false, false],
-    )
-    assert.equal(await says(filter, { skipFiltered: false }), false)
-    const joined = (kind: string) =>
-      says(`SELECT id, label FROM states ${kind} JOIN (VALUES (1, 'a')) AS v(code, label) ON code = id`, {
-        configs: { 'cleanup.policy': 'compact' },
-      })
-    assert.deepEqual([await joined('LEFT'), await joined('INNER')], [false, true])
   })
 
   await t.test('the fields that a query names get columns beside a wide star', async () => {

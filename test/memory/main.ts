@@ -84,7 +84,7 @@ const [large, small] = [batchOf(900), batchOf(20)]
 for (const name of TOPICS) await call('/topics', { name, partitions: 1 })
 await call('/topics', { name: 'small', partitions: 1, configs: { 'bayou.value.format': 'json', 'bayou.current.table': 'true' } })
 await produce('small', small)
-await call('/derived-topics', { name: 'derived', sql: 'SELECT n FROM small' })
+await call('/derived-topics', { name: 'derived', sql: 'SELECT key, n FROM small' })
 setTimeout(() => end(), 1000 * Number(options.seconds))
 for (let index = 0; index < CONNECTIONS; index++) void repeat(() => produce(TOPICS[index % TOPICS.length]!, large))
 void repeat(() => produce('small', small).then(() => sleep(1000)))

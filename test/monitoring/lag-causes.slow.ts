@@ -150,7 +150,7 @@ test('lag has an age and a cause', async t => {
 
   await t.test('the group of a paused derived topic has no cause until the topic is detached', async () => {
     const api = httpClient({ url })
-    await api.call('POST /derived-topics', { name: 'copy', sql: 'SELECT 1 AS n FROM ended' })
+    await api.call('POST /derived-topics', { name: 'copy', sql: 'SELECT key, 1 AS n FROM ended' })
     const derived = async (metric: string) => [...(await scrape())].find(([name]) => name.startsWith(`${metric}{group="__derived.`))
     await eventually('its commit', () => derived('lag_records'))
     await api.call('POST /derived-topics/:topic/pause', { topic: 'copy' })

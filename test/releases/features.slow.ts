@@ -37,12 +37,20 @@ describe(`the features of ${lastRelease.name}`, { concurrency: true, skip: noDel
       if (turn === 0) await site.side.create('payments', 1, { ...auto, 'bayou.current.table': 'true' })
       await site.side.send('payments', payment(`large-${turn}`, 10 + turn, { note: 'x' }), payment('small', turn, { note: 'x' }))
       const names = ['large', 'later'].slice(0, turn + 1)
-      if (turn < names.length) await site.derive(names[turn]!, 'SELECT * EXCLUDE (note) FROM payments WHERE amount > 5')
+      const sql = `SELECT * EXCLUDE (note)${age === 'new' ? ', NULL AS key' : ''} FROM payments WHERE amount > 5`
+      if (turn < names.length) await site.derive(names[turn]!, sql)
       rows.push([`large-${turn}`, 10 + turn])
       await site.expectTable('topics/large', PAYMENTS, rows)
       await site.expectTable('current/payments', PAYMENTS, [...rows, ['small', turn]])
       const values = rows.map(([name, amount]) => JSON.stringify({ name, amount }))
-      for (const topic of names) assert.deepEqual(await site.derived(topic), values)
+      for (const topic of names) {
+        assert.deepEqual(await site.derived(topic), values)
+        const { records } = await site.api.call('GET /topics/:topic/records', { topic, from: 'earliest' })
+        assert.deepEqual(
+          records.map(({ key }) => key),
+          rows.map(([name]) => (topic === 'large' ? name : null)),
+        )
+      }
       assert.deepEqual(site.errors, [])
       await site.end('kill')
     }

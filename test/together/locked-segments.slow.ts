@@ -291,7 +291,7 @@ scene('a link copies each record once', async (source, target) => {
 })
 
 scene('a derived topic has each row once', async site => {
-  await site.post('/derived-topics', { name: 'loud', sql: 'SELECT upper(note) AS note FROM people' })
+  await site.post('/derived-topics', { name: 'loud', sql: 'SELECT key, upper(note) AS note FROM people' })
   assert.equal(await copyAcrossSkip(site, site, 'loud', 'NOTE-ALICE'), 'BEFORE ALICE BOB AFTER')
 })
 

@@ -2,6 +2,7 @@
 import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
+import type { Suggestion } from '../../http/api/contract/route.ts'
 import type { FailureKind } from './origin.ts'
 import type { Compiled, Outline, Plan, SourceShape } from './plan.ts'
 
@@ -34,8 +35,17 @@ export interface QuerySource extends Partial<Survey> {
   readonly paths: readonly (readonly string[])[]
   /** All typed columns of the source. */
   readonly fields: readonly ValueField[]
+  /** Whether its records are known to have keys. */
+  readonly hasKeys?: boolean
   /** The names of the top-level columns in `fields` that whole messages do not get, for example because of the column limit. */
   readonly added?: readonly string[]
+}
+
+export interface Query {
+  readonly sql: string
+  readonly sources: readonly QuerySource[]
+  /** Set for a plan without `rules`: rows get the key and the headers of their record unless the query sets them. */
+  readonly copiesParts?: boolean
 }
 
 /** Committed batches of one partition. */
@@ -75,6 +85,8 @@ export interface DerivationStep {
    */
   readonly failuresMax: number
   readonly failuresBefore: number
+  /** The records that may fail all the same. */
+  readonly skipped?: readonly Pick<Failure, 'partition' | 'offset'>[]
   /** Whether failures get their `detail`. The step then takes more time to find them. */
   readonly explains: boolean
 }
@@ -118,16 +130,11 @@ export interface Leaf {
   readonly mayWiden: boolean
 }
 
-/** A part of the record, such as `key`, that a query sets without effect. `isMask`: it can only have been meant to replace that part. */
-export interface LostPart {
-  readonly part: string
-  readonly isMask: boolean
-}
-
 export interface Review {
   /** Whether DuckDB's print of the query, from which its plan was made, means the same as the query. */
   readonly isFaithful: boolean
-  readonly lostParts: readonly LostPart[]
+  /** `key` or `headers`, if the query tries to hide that part of the record, and its rows have it all the same. */
+  readonly lostMask: string | null
 }
 
 /** What `compile` finds out besides the plan. */
@@ -157,9 +164,12 @@ export interface Findings {
   readonly choosesDeletes: boolean
   /** Whether `after` has a value even in deletes and truncates, which then count as updates. */
   readonly fillsAfter: boolean
-  /** The parts of the record, such as `key`, that a nested field of that name sets without an AS. */
-  readonly impliedParts: readonly string[]
-  readonly lostParts: readonly LostPart[]
+  /** Whether a condition of the query lets nothing but tombstones pass. */
+  readonly selectsTombstones: boolean
+  /** Whether the query says `NULL AS key`. */
+  readonly hasNullKey: boolean
+  /** Set if a source has keys and the query has no column `key`: the query with the key, and with `NULL AS key`. */
+  readonly keyForms?: readonly Suggestion[]
   /** Whether the truncates of a database yield rows regardless of the query's conditions. */
   readonly passesTruncates: boolean
 }
@@ -198,10 +208,7 @@ export interface DeriveCalls {
   /** Reads a batch of messages from `file`, and writes there what the query names of them. Returns null if none is plain JSON. */
   survey(input: { readonly sql: string; readonly file: string; readonly fields: readonly ValueField[] }): Survey | null
   /** The query must have passed `inspect`. Throws SqlError with the reason if it cannot be run record by record. */
-  compile(input: {
-    readonly sql: string
-    readonly sources: readonly QuerySource[]
-  }): Compiled & { readonly sources: readonly SourceShape[]; readonly findings: Findings }
+  compile(input: Query): Compiled & { readonly sources: readonly SourceShape[]; readonly findings: Findings }
   review(input: { readonly sql: string } & Pick<Plan, 'columns' | 'sources'>): Review
   /** No error quotes a record. */
   evaluate(input: DerivationStep): StepResult

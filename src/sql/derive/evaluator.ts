@@ -29,7 +29,7 @@ export interface Evaluated extends Omit<StepResult, 'batches' | 'wanted'> {
   readonly batches: readonly (readonly [partition: number, batch: Uint8Array])[]
 }
 
-export type StepLimits = Pick<DerivationStep, 'target' | 'recordsMax' | 'failuresMax' | 'failuresBefore' | 'explains'>
+export type StepLimits = Pick<DerivationStep, 'target' | 'recordsMax' | 'failuresMax' | 'failuresBefore' | 'skipped' | 'explains'>
 
 /** `DerivationStep.options`. `known` says what a star stands for. */
 export type StepOptions = Omit<SourceSchemas['options'], 'known'> & { readonly known: SchemaMembers; readonly documentBytesMax: number }

@@ -2,7 +2,6 @@
  * The forms of queries that are proved for derived topics, and the warnings for all others (ADR 144). To add a construct, give it an oracle
  * in `test/derive/forms/oracle.ts` and name it in docs/DERIVED.md; the tests fail until both have it.
  */
-import type { LostPart } from './calls.ts'
 import type { Unproved } from './plan.ts'
 
 const listOf = (...lines: string[]): string[] => lines.flatMap(line => line.split(', '))
@@ -45,14 +44,6 @@ const LISTED_MAX = 20
 
 export function unprovedOf(constructs: readonly string[], converted: readonly string[]): Unproved {
   return { constructs: constructs.filter(one => !proved.has(one)).slice(0, LISTED_MAX), converted: converted.slice(0, LISTED_MAX) }
-}
-
-export function lostPartWarning({ part }: LostPart): string {
-  return `The query has a column ${part} that does not reach its result, so readers get the ${part} of the source. ${lostPartCure(part)}`
-}
-
-export function lostPartCure(part: string): string {
-  return `To replace that, select one column ${part} in the outermost SELECT, as in SELECT id, ${part} FROM masked. Otherwise rename the column.`
 }
 
 /** The warnings quote parts of the query only for a caller who may see it. */

@@ -18,7 +18,7 @@ export function errorsTopicOf(topic: string): string {
  * - `expression`: the query has raised an error
  * - `json`: the row has NaN or an infinity
  * - `size`: a row, or all rows of the record, are too large
- * - `key`: a row for a compacted topic has no key
+ * - `key`: a row for a compacted topic has no key, or shares it with another row of its record
  * - `timestamp`: the derived topic does not accept the timestamp of a row
  */
 export type FailureKind = 'unreadable' | 'schema' | 'type' | 'expression' | 'json' | 'size' | 'key' | 'timestamp'

@@ -4,7 +4,7 @@ import { rowFieldsOf } from '../../topics/row-fields.ts'
 import type { RowShape } from '../../topics/row-fields.ts'
 
 /** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 216). */
-export const planFormat = 4
+export const planFormat = 5
 
 /** The members of an object, or of the objects in a list, each with its nested members. A null name stands for every key of a map. */
 export type Members = readonly (readonly [name: string | null, members?: Members])[]
@@ -121,6 +121,8 @@ export interface Compiled {
   readonly columns: readonly { readonly name: string; readonly type: string }[]
   /** The parts of a record that the query sets. The others are those of the source record. */
   readonly sets: { readonly key: boolean; readonly timestamp: boolean; readonly headers: boolean }
+  /** Those of `sets` that the query does not select, so that its rows lack them. */
+  readonly omits?: readonly ('key' | 'headers')[]
   /** The query sets keys, and computes them from the key of the record alone, which a tombstone has too. */
   readonly mapsKeys?: true
   /** Whether a record can yield several rows. */
@@ -133,15 +135,27 @@ export interface Compiled {
   readonly unproved?: Unproved
 }
 
+/** What was chosen when a query was set. */
+export interface Rules {
+  /** The indexes of the sources in which a record that yields no row, or fails, deletes its key. */
+  readonly deleting: readonly number[]
+  /** The user has asked for a log of events. */
+  readonly asEvents?: true
+  /** Release 0.10.0 would show the keys that the query rejects, so the plan is stored in a format that it does not run. */
+  readonly hidesKeys?: true
+}
+
 export interface Plan extends Compiled, Pick<RowShape, 'sqlTypes'> {
   readonly v: number
+  /** Absent if a release before 0.11.0 has set the query. Its rows then get the key and the headers without selecting them. */
+  readonly rules?: Rules
   /** In the order of `Derivation.sources`. */
   readonly sources: readonly SourcePlan[]
   /** By source: the outline of its rows. Absent if the query sets `value`, or if only rows can tell the type of a field. */
   readonly outlines?: readonly Outline[]
   /** An earlier query of the topic has set keys. */
   readonly hadOtherKeys?: true
-  /** A record that yields no row becomes a tombstone, also if the topic is not compacted. */
+  /** Without `rules`: a record that yields no row becomes a tombstone, also if the topic is not compacted. */
   readonly passesDeletes?: true
   /** Whether a record can yield no row. Absent in plans of 0.4.0, as is `readsStates`. */
   readonly mayDrop?: boolean
@@ -169,7 +183,7 @@ interface StoredPlan extends Plan {
 
 /** A plan of an earlier format that is stored again gets the current version, because it has lost the forms for earlier releases. */
 export function planText(plan: Plan): string {
-  return JSON.stringify({ ...plan, v: planFormat })
+  return JSON.stringify({ ...plan, v: plan.rules?.hidesKeys ? planFormat : 4 })
 }
 
 /** Parses the plan of a derivation. Its `v` is 1 only if release 0.4.0 has set the query. */
@@ -211,8 +225,13 @@ export function sourceName(index: number): string {
 }
 
 /** Whether each row goes to the partition with the number of its source partition. */
-export function keepsPartitions({ sets, sources }: Plan): boolean {
-  return !sets.key && sources.length === 1
+export function keepsPartitions({ sets, omits, sources }: Plan): boolean {
+  return (!sets.key || omits?.includes('key') === true) && sources.length === 1
+}
+
+/** Whether a record of the source with this index deletes its key if it yields no row. */
+export function deletesKeys({ sets, rules, skipsFiltered, passesDeletes }: Plan, source: number, isCompacted: boolean): boolean {
+  return !sets.key && skipsFiltered !== true && (rules?.deleting.includes(source) ?? (isCompacted || passesDeletes === true))
 }
 
 /** Whether the derived messages are made of the bytes of the source messages, and not of fields. */

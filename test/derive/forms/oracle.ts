@@ -192,5 +192,5 @@ export const wrappers: ((select: string) => string)[] = [
 export const records: Meanings<[key: unknown, value: unknown][]> = {
   'SELECT status AS key, props AS value FROM orders': ({ status, props }) => [[status, props]],
   'SELECT item.sku AS key, item AS value FROM orders, unnest(items) u(item)': ({ items }) => (items ?? []).map(item => [item?.sku, item]),
-  "SELECT {'of': decode(key), 'qty': qty} AS value FROM orders": ({ qty }) => [['k', { of: 'k', qty }]],
+  "SELECT key, {'of': decode(key), 'qty': qty} AS value FROM orders": ({ qty }) => [['k', { of: 'k', qty }]],
 }

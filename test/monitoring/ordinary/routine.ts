@@ -97,7 +97,7 @@ export class Routine {
       await site.call('POST', '/topics', { name, partitions: PARTITIONS, configs })
     await this.clients.send('countries', this.messages(10, 3 * DAY_MS))
     await this.#write()
-    await site.call('POST', '/derived-topics', { name: 'large', sql: 'SELECT id, total FROM orders WHERE total >= 50' })
+    await site.call('POST', '/derived-topics', { name: 'large', sql: 'SELECT key, id, total FROM orders WHERE total >= 50' })
     for (const [group, topic] of Object.entries(services)) await this.deploy(group, topic)
     site.every(pace.writeMs, async () => this.isNight || (await (this.#writing = this.#write())))
     site.every(pace.doctorMs, () => this.askDoctor())

@@ -16,7 +16,7 @@ export const filter: Scene<null> = {
   async write({ main }) {
     await main.side.create('transfers', 1, auto)
     await pay(main, 0)
-    await main.derive('large', 'SELECT * EXCLUDE (note) FROM transfers WHERE amount > 5')
+    await main.derive('large', 'SELECT key, * EXCLUDE (note) FROM transfers WHERE amount > 5')
     await main.expectTable('topics/large', PAYMENTS, [['large-0', 10]])
     return null
   },

@@ -57,7 +57,8 @@ export const derived: Operations = {
       }
       const eager = { 'cleanup.policy': 'compact', 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' }
       const configs = { 'cleanup.policy': 'delete', 'retention.ms': '-1', ...(one.isCompacted && eager) }
-      const answer = await cluster.api('POST', '/derived-topics', { name: one.name, sql: sqlOf(topic, one), configs })
+      const choices = { onError: 'list', asEvents: true, skipFiltered: !one.isCompacted }
+      const answer = await cluster.api('POST', '/derived-topics', { name: one.name, sql: sqlOf(topic, one), configs, ...choices })
       one.createdMs = run.nowMs
       if (run.isDone('derive', answer, 'TOPIC_ALREADY_EXISTS')) topic.derived = [...topic.derived, one]
     },
@@ -130,7 +131,7 @@ async function restore(run: Run, { cluster, topic }: Held, which: number): Promi
 function sqlOf({ name, kind }: Topic, { parent, query }: Derived): string {
   const [n, from] = [parent === null && kind === 'debezium' ? 'after.n' : 'n', parent ?? name]
   if (query === 'keyed') return `SELECT ${n}::BIGINT AS key, ${n} AS n FROM ${from} WHERE value IS NOT NULL`
-  return `SELECT ${n} AS n FROM ${from}${query === 'even' ? ` WHERE ${n}::BIGINT % 2 = 0` : ''}`
+  return `SELECT key, ${n} AS n FROM ${from}${query === 'even' ? ` WHERE ${n}::BIGINT % 2 = 0` : ''}`
 }
 
 /** A derived topic and those above it; null if it gets no rows, because it is restored or one of these is purged. */

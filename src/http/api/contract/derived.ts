@@ -14,12 +14,18 @@ const from = z
   .describe('Where to start reading a source topic that the derived topic has not read before.')
 const onError = z
   .enum(['list', 'stop'])
-  .describe('How to handle a record that fails: `list` skips it and logs it in `TOPIC.errors`, and `stop` stops the derived topic.')
+  .describe('How to handle a record that fails: `stop` stops the derived topic, and `list` skips it and logs it in `TOPIC.errors`.')
 const skipFiltered = z
   .boolean()
   .optional()
   .describe(
-    'If true, a source record that produces no row never results in a tombstone. If false, it may, and no warning is given. The choice persists when the query is changed.',
+    'If true, a source record that produces no row never results in a tombstone. If false, it deletes its key, even in a log of events. The choice persists when the query is changed.',
+  )
+const asEvents = z
+  .boolean()
+  .optional()
+  .describe(
+    'Accept a query that drops the deletes or truncates of its sources. The topic then has no current state. The choice persists when the query is changed.',
   )
 const named = z.strictObject({ topic: topicName })
 const columns = z.array(z.object({ name: z.string(), type: z.string() }))
@@ -72,6 +78,7 @@ const definition = {
   sql,
   from,
   skipFiltered,
+  asEvents,
   partitions: z.int32().min(1).optional().describe('Number of partitions. Defaults to the highest partition count among the sources.'),
   configs: configs.default({}),
 }
@@ -88,7 +95,7 @@ export const derivedRoutes = {
     id: 'createDerivedTopic',
     summary: 'Create a derived topic: a continuous SQL query over other topics that writes each result row exactly once',
     exposes: 'change',
-    input: z.strictObject({ name: topicName, ...definition, onError: onError.default('list') }),
+    input: z.strictObject({ name: topicName, ...definition, onError: onError.default('stop') }),
     output: z.object({ name: z.string(), partitions: z.int(), configs, columns, warnings }),
   },
   'POST /derived-topic-trials': {
@@ -120,7 +127,14 @@ export const derivedRoutes = {
     id: 'alterDerivedTopic',
     summary: 'Change the query for subsequent records, or the error handling; a stopped derived topic resumes',
     exposes: 'change',
-    input: named.extend({ sql: sql.optional(), from, onError: onError.optional(), skipFiltered }),
+    input: named.extend({
+      sql: sql.optional(),
+      from,
+      onError: onError.optional(),
+      skipFiltered,
+      asEvents,
+      force: z.boolean().default(false).describe('Set the query even if it breaks derived topics that read this one. They are stopped.'),
+    }),
     output: derived.extend({ configs }),
   },
   'POST /derived-topics/:topic/pause': {
@@ -136,6 +150,7 @@ export const derivedRoutes = {
     exposes: 'change',
     input: named.extend({
       skipLost: z.boolean().default(false).describe('Skip source records that were deleted before the derived topic read them.'),
+      skipFailed: z.boolean().default(false).describe('Skip the record that has stopped the derived topic, and log it in `TOPIC.errors`.'),
     }),
     output: derived,
   },

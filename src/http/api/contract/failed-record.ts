@@ -13,7 +13,7 @@ const causes = {
   expression: 'the query raised an error',
   json: 'an expression returned NaN or an infinity',
   size: 'its output is too large',
-  key: 'a row for a compacted topic has no key',
+  key: 'a row for a compacted topic has no key of its own',
   timestamp: 'the topic does not accept the timestamp of a row',
 }
 

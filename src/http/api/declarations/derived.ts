@@ -31,7 +31,7 @@ export async function planDerived(declaration: DerivedDeclaration, context: Plan
 }
 
 async function planNew(declaration: DerivedDeclaration, context: PlanContext): Promise<Plan> {
-  const { name, sql, from, onError, skipFiltered, configs } = declaration
+  const { name, sql, from, onError, asEvents, skipFiltered, configs } = declaration
   const partitions = declaration.partitions ?? undefined
   const owner = context.asOwner(declaration.owner)
   owner.caller.require(toCreate(name, owner.caller), "the derived topic's owner")
@@ -42,8 +42,8 @@ async function planNew(declaration: DerivedDeclaration, context: PlanContext): P
   return {
     isNew: true,
     changes: Object.entries(shown).map(([key, value]) => changeText(key, undefined, value)),
-    warnings: await tryQuery(sql, { skipFiltered, partitions, configs }, owner, context),
-    apply: () => run('POST /derived-topics', { name, sql, from, onError, skipFiltered, partitions, configs }, owner),
+    warnings: await tryQuery(sql, { asEvents, skipFiltered, partitions, configs }, owner, context),
+    apply: () => run('POST /derived-topics', { name, sql, from, onError, asEvents, skipFiltered, partitions, configs }, owner),
   }
 }
 
@@ -53,8 +53,9 @@ async function planChange(
   current: Derivation,
   context: PlanContext,
 ): Promise<Plan | null> {
-  const skipped = planOf(current).skipsFiltered
-  const { name, sql, from, onError, skipFiltered = skipped } = declaration
+  const { skipsFiltered: skipped, rules } = planOf(current)
+  const isLog = rules?.asEvents === true
+  const { name, sql, from, onError = current.onError, asEvents = isLog, skipFiltered = skipped } = declaration
   // A derived topic appends the hints for its query's types to the given ones. Setting the config would remove those.
   const { [HINTS]: hints = '', ...configs } = declaration.configs
   if (hints !== '' && !`${topic.configs[HINTS]},`.startsWith(`${hints},`))
@@ -62,7 +63,7 @@ async function planChange(
       `The topic's ${HINTS} config also contains the column types of its query. Use bayou topics alter to put the declared hints at the start of that config.`,
     )
   const ofTopic = await planTopic({ ...declaration, configs }, context)
-  const setsQuery = sql !== current.sql.trim() || skipFiltered !== skipped
+  const setsQuery = sql !== current.sql.trim() || skipFiltered !== skipped || asEvents !== isLog
   const ownerName = declaration.owner ?? context.defaultOwner ?? successorOf(topic, current, context)
   const setsOwner = setsQuery || ownerName !== current.owner
   if (!setsOwner && onError === current.onError) return ofTopic
@@ -75,6 +76,7 @@ async function planChange(
   const fields = [
     ['sql', current.sql.trim(), sql],
     ['owner', current.owner, setsOwner ? owner.caller.principal.name : current.owner],
+    ['asEvents', String(isLog), String(asEvents)],
     ['skipFiltered', String(skipped ?? 'unset'), String(skipFiltered ?? 'unset')],
     ['onError', current.onError, onError],
   ] as const
@@ -85,13 +87,13 @@ async function planChange(
       ...fields.flatMap(([key, before, after]) => (before === after ? [] : changeText(key, before, after))),
     ],
     problems: ofTopic?.problems ?? [],
-    warnings: setsQuery ? await tryQuery(sql, { skipFiltered, alters: name }, owner, context) : [],
+    warnings: setsQuery ? await tryQuery(sql, { asEvents, skipFiltered, alters: name }, owner, context) : [],
     async apply() {
       // Refused partitions or configs must not hold up the query, which may mask a further field.
       const [outcome] = await Promise.allSettled([ofTopic?.apply()])
       // The query is not compiled again for a new owner, since a star would then pass on further fields.
       if (setsOwner && !setsQuery) await takeOver(topic, owner)
-      const change = { topic: name, from, onError, ...(setsQuery && { sql, skipFiltered }) }
+      const change = { topic: name, from, onError, ...(setsQuery && { sql, asEvents, skipFiltered, force: declaration.allowsDataLoss }) }
       const warnings = setsQuery || onError !== current.onError ? await run('PATCH /derived-topics/:topic', change, owner) : []
       if (outcome.status === 'rejected') throw outcome.reason
       return warnings

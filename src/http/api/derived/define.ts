@@ -42,6 +42,8 @@ interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly found: Omit<QuerySource, 'paths'>
   /** The number of sampled records if the types come only from the newest records, otherwise null. */
   readonly sampled: number | null
+  /** Whether a sampled record has a key. */
+  readonly hasKeys: boolean
   /** Whether the source has fields that `found` lacks, for example because of the column limit. */
   readonly lacksColumns: boolean
   /** Whether SQL reads the source's fields from schemaless JSON, in which times may be strings. */
@@ -74,7 +76,10 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const named = [...paths.values()]
   const typed: TypedSource[] = []
   for (const { topic } of named) typed.push(await typedSource(job, surveys ? sql : null, topic, context))
-  const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found }))
+  const topics = named.map(({ topic }) => topic)
+  const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.found.fields))
+  const hasKeys = topics.map((topic, at) => typed[at]!.hasKeys || deleting.includes(topic))
+  const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, hasKeys: hasKeys[at]! }))
   const { findings, mergesUnions, ...compiled } = await job.derive('compile', { sql, sources: inputs })
   const unions = await unionsOf(job, { sql, sources: inputs }, { ...compiled, findings }, typed, context.parts.broker.engine.layouts)
   const { starred, inMicroseconds, declared, outlines } = findings
@@ -116,18 +121,12 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
         `Expressions see ${times.slice(0, LISTED_MAX).join(', ')} of ${topic.name} as dates or as times in UTC. In SQL they may be strings, unless the topic has bayou.value.format=auto, so the results may differ.`,
       )
   }
-  for (const part of findings.impliedParts)
-    warnings.push(
-      `A nested field named ${part} sets the ${part} of the record, and is no field of the rows. To keep it as a field, select it AS value_${part}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${part}".`,
-    )
   if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. Expressions get the text of such a field.`)
   warnings.push(...unions.warnings, ...formWarnings(plan.unproved!, true))
   if (inMicroseconds.length > 0)
     warnings.push(
       `The times in ${inMicroseconds.join(', ')} have microseconds, although the query reads times with nanoseconds. A field keeps these only if the query passes it on unchanged.`,
     )
-  const topics = named.map(({ topic }) => topic)
-  const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.found.fields))
   return { plan, sources: topics, fields: typed.map(({ found }) => found.fields), deleting, findings, warnings }
 }
 
@@ -173,6 +172,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
       found: { fields: withDecodedFields(fields, [schema]) },
       schemaIds: id === undefined ? [] : [id],
       sampled: null,
+      hasKeys: false,
       lacksColumns: tableLacks,
       isTextInSql: false,
     }
@@ -206,6 +206,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     found: found ?? { fields },
     schemaIds,
     sampled: isAuto || isAll ? null : larger.records,
+    hasKeys: larger.messages.some(({ hasKey }) => hasKey),
     lacksColumns:
       found?.isCut === false ? tableLacks && !isAll : tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
     isTextInSql: !isAuto && refs.length === 0,

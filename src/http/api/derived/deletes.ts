@@ -1,4 +1,4 @@
-/** Decides whether a derived topic may keep keys that its sources have deleted. Its plan and the configs of today both count. */
+/** Decides whether a derived topic may keep keys that its sources have deleted. */
 import { isEnvelope } from '../../../../storage/current/debezium/change-events.ts'
 import type { FieldKind } from '../../../../storage/current/debezium/change-events.ts'
 import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
@@ -7,11 +7,14 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Broker } from '../../../api/common/services.ts'
 import type { Config } from '../../../config/settings.ts'
-import { passesMessages, planOf } from '../../../sql/derive/plan.ts'
+import type { Definition } from '../../../sql/derive/calls.ts'
+import { deletesKeys, passesMessages, planOf } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { rowFieldsOf } from '../../../topics/row-fields.ts'
 import { isCompacted } from './rules.ts'
 import type { Configured } from './rules.ts'
+
+export type Loss = readonly [what: string, cure: string]
 
 const KINDS: Readonly<Record<string, FieldKind>> = { VARCHAR: 'string', STRUCT: 'group', MAP: 'group', JSON: 'group', '"NULL"': 'null' }
 
@@ -20,7 +23,7 @@ export function areChanges(fields: readonly ValueField[]): boolean {
   return hasDeleteMark(fields) || hasEnvelopes(fields)
 }
 
-export function hasDeleteMark(fields: readonly ValueField[]): boolean {
+function hasDeleteMark(fields: readonly ValueField[]): boolean {
   return fields.some(({ name }) => name === '__deleted')
 }
 
@@ -33,9 +36,29 @@ export function writesEnvelopes(plan: Plan): boolean {
   return isEnvelope(top, kinds.find(({ path }) => path.length === 2 && path.join() === 'source,connector')?.kind)
 }
 
-/** Whether the rows of a query over flattened changes keep the field `__deleted`. */
-export function writesDeleteMark(plan: Plan): boolean {
-  return rowFieldsOf(plan)?.some(({ path }) => path[0] === '__deleted') ?? passesMessages(plan)
+/** Returns how the query would lose the deletes or truncates of a database, or turn them into ordinary rows, with the cure. */
+export function lostChanges({ plan, sources, fields, findings }: Definition): Loss | undefined {
+  for (const [at, { name }] of sources.entries()) {
+    const hasMark = rowFieldsOf(plan)?.some(({ path }) => path[0] === '__deleted') ?? passesMessages(plan)
+    if (hasDeleteMark(fields[at]!) && !hasMark && !(findings.filters && hasDeleteMark(plan.sources[at]!.fields)))
+      return [`the deletes of ${name} would look like other rows`, 'Select __deleted.']
+    if (!hasEnvelopes(fields[at]!)) continue
+    const unmarked = `the deletes and truncates of ${name} would look like other rows`
+    if (!writesEnvelopes(plan)) return [unmarked, 'Select op, source and after.']
+    if (findings.fillsAfter) return [unmarked, 'Write CASE WHEN after IS NOT NULL THEN … END AS after.']
+    if (findings.filters && !findings.passesTruncates)
+      return [`the query would drop a truncate of ${name}`, 'Filter in a single SELECT from that topic, without testing op or value.']
+  }
+  return undefined
+}
+
+/** Returns why the query would not pass on the deletes of its sources, with the cure. */
+export function lostDeletes({ plan, deleting: [source], findings }: Definition, skipsFiltered: boolean | undefined): Loss | undefined {
+  const loss = (cure: string): Loss | undefined => source && [`the keys that ${source.name} deletes would stay`, cure]
+  if (losesKeys(plan)) return loss('A tombstone has no fields to compute a key from, so select key as it is.')
+  if (findings.selectsTombstones) return source && ['the query selects only deletes', 'Leave out value IS NULL.']
+  if (findings.filters && plan.sets.key) return loss('A query with a filter must select key as it is.')
+  return findings.filters && skipsFiltered === true ? loss('Use --no-skip-filtered: keys that never had a row stay hidden.') : undefined
 }
 
 /**
@@ -47,24 +70,6 @@ export function hasLostChanges({ derivation }: TopicRecord): boolean {
   const plan = planOf(derivation)
   const readsRows = plan.sources.some(({ named, fields }) => (named ?? fields).some(isRowOfChange))
   return plan.losesChanges ?? (readsRows && readsStates(plan) && !writesEnvelopes(plan))
-}
-
-/**
- * Warns that a filter deletes keys of a compacted topic, although a later event of a source does not replace an earlier one. `deleting` are
- * the sources with states or changes, if the caller knows them.
- */
-export function filterWarnings(
-  plan: Plan,
-  target: Configured,
-  sources: readonly TopicRecord[],
-  config: Config,
-  deleting: readonly TopicRecord[] = sources.filter(source => readsStates(plan) || hasStates(source, config)),
-): string[] {
-  const plain = sources.find(source => !deleting.includes(source))
-  if (plain === undefined || plan.skipsFiltered !== undefined || !mayDrop(plan) || !makesTombstones(plan, target, config)) return []
-  return [
-    `A record of ${plain.name} that yields no row becomes a tombstone, which deletes its key from ${target.name}. To skip such records, set the query with --skip-filtered. If they should delete, set it with --no-skip-filtered.`,
-  ]
 }
 
 /**
@@ -80,18 +85,20 @@ export function hasStates(topic: TopicRecord, config: Config): boolean {
 }
 
 /** Whether the keys of rows may come from fields, which a tombstone lacks. */
-export function losesKeys({ sets, mapsKeys }: Plan): boolean {
+function losesKeys({ sets, mapsKeys }: Plan): boolean {
   return sets.key && mapsKeys !== true
 }
 
 /** Whether a delete in the sources may yield neither a row nor a tombstone in `target`, or only one with another key. */
 export function dropsDeletes(plan: Plan, target: Configured, sources: readonly TopicRecord[], config: Config): boolean {
-  if (makesTombstones(plan, target, config)) return false
-  return (mayDrop(plan) || losesKeys(plan)) && (readsStates(plan) || sources.some(source => hasStates(source, config)))
+  const hasDeletes = (source: TopicRecord): boolean => hasStates(source, config) || (plan.rules === undefined && readsStates(plan))
+  const passes = (at: number): boolean => deletesKeys(plan, at, isCompacted(target, config))
+  return (mayDrop(plan) || losesKeys(plan)) && sources.some((source, at) => hasDeletes(source) && !passes(at))
 }
 
-export function makesTombstones(plan: Plan, target: Configured, config: Config): boolean {
-  return !plan.sets.key && plan.skipsFiltered !== true && (plan.passesDeletes === true || isCompacted(target, config))
+/** Whether the query may turn records into tombstones, which must not show the keys that it has always rejected. */
+export function filtersStates(plan: Plan, target: Configured, config: Config): boolean {
+  return mayDrop(plan) && plan.sources.some((_, at) => deletesKeys(plan, at, isCompacted(target, config)))
 }
 
 /** Whether a record may yield no row. A plan of 0.4.0 lacks `mayDrop`, so it is inferred from the query. */

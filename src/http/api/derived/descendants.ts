@@ -10,9 +10,14 @@ import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { rowFieldsOf } from '../../../topics/row-fields.ts'
 
+/** A descendant reads a field which the new query drops, or whose type it changes. */
+export interface Conflict {
+  readonly reader: TopicRecord
+  readonly text: string
+}
+
 export interface Impact {
-  /** Warnings for the descendants that read a field which the new query drops, or whose type it changes. */
-  readonly conflicts: string[]
+  readonly conflicts: Conflict[]
   /** The new `Plan.formerFields`. */
   readonly formerFields: string[]
 }
@@ -27,26 +32,21 @@ export function impactOf(topic: TopicRecord, definition: Definition, { caller, p
   const read = new Set(readers.flatMap(({ shape }) => namedIn(shape)))
   // If the output fields of the former query are unknown, use the fields that its descendants read.
   const former = new Set([...(before?.keys() ?? read), ...(plan.formerFields ?? [])].filter(path => written?.has(path) === false))
+  const isDropped = (path: string): boolean => former.has(path) && plan.formerFields?.includes(path) !== true
   const isRetyped = (path: string): boolean =>
     before?.has(path) === true && after?.has(path) === true && before.get(path) !== after.get(path)
-  const conflicts = readers.flatMap(({ name, shape }) => {
-    const reader = caller.may(onTopic('DESCRIBE', name)) ? name : 'Another derived topic'
-    const said = (paths: readonly string[], what: string): string[] =>
-      paths.length === 0 ? [] : [`${reader} reads ${paths.slice(0, LISTED_MAX).join(', ')}, ${what}`]
+  const conflicts = readers.flatMap(({ reader, shape }) => {
+    const name = caller.may(onTopic('DESCRIBE', reader.name)) ? reader.name : 'Another derived topic'
+    const said = (paths: readonly string[], what: string): Conflict[] =>
+      paths.length === 0 ? [] : [{ reader, text: `${name} reads ${paths.slice(0, LISTED_MAX).join(', ')}, ${what}` }]
     if (written === null) return before === null ? [] : said(namedIn(shape), `which the column value of ${topic.name} may lack.`)
     return [
-      ...said(
-        namedIn(shape).filter(path => former.has(path)),
-        `which the new query of ${topic.name} does not write. It sees NULL there, and may lose rows. Write both the old and the new fields until it is altered.`,
-      ),
-      ...said(
-        pathsIn(shape.fields).filter(isRetyped),
-        `to which the new query of ${topic.name} gives another type. Its records may fail. Write the new type under a new name.`,
-      ),
+      ...said(namedIn(shape).filter(isDropped), `which the new query of ${topic.name} does not write.`),
+      ...said(pathsIn(shape.fields).filter(isRetyped), `to which the new query of ${topic.name} gives another type.`),
     ]
   })
   const formerFields = [...former].sort((a, b) => Number(read.has(b)) - Number(read.has(a))).slice(0, FORMER_MAX)
-  return { conflicts: [...new Set(conflicts)], formerFields }
+  return { conflicts, formerFields }
 }
 
 /** Returns the ancestors that no longer write a field which the query of this topic reads. */
@@ -66,14 +66,14 @@ export function outdatedSourcesOf({ derivation }: TopicRecord, state: JournalSta
 }
 
 /** Returns the queries that read the messages of a topic, directly or through topics that pass them on whole. */
-function readersOf({ id }: TopicRecord, state: JournalState): { readonly name: string; readonly shape: SourceShape }[] {
+function readersOf({ id }: TopicRecord, state: JournalState): { readonly reader: TopicRecord; readonly shape: SourceShape }[] {
   const links = state.topics.values().flatMap(topic => topic.derivation?.sources.map((source, at) => ({ source, topic, at })) ?? [])
   const [children, writers] = [Map.groupBy(links, ({ source }) => source.id), new Set([id])]
   const readers: ReturnType<typeof readersOf> = []
   for (const writer of writers)
     for (const { topic, at } of children.get(writer) ?? []) {
       const plan = planOf(topic.derivation!)
-      readers.push({ name: topic.name, shape: plan.sources[at]! })
+      readers.push({ reader: topic, shape: plan.sources[at]! })
       if (passesMessages(plan)) writers.add(topic.id)
     }
   return readers

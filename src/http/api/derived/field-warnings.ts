@@ -3,9 +3,7 @@ import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { NOTED_FIELDS_MAX, noNotes } from '../../../sql/derive/calls.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
-import { reviewOf } from '../../../sql/derive/earlier-plans.ts'
 import type { RunJob } from '../../../sql/derive/evaluator.ts'
-import { lostPartWarning } from '../../../sql/derive/forms.ts'
 import { passesBytes, planOf } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { onTopic } from '../../gate/caller.ts'
@@ -33,12 +31,9 @@ export async function fieldWarnings(
 ): Promise<string[]> {
   const { caller, parts } = context
   const [plan, again] = [planOf(topic.derivation!), `Set the query again with bayou derive alter ${topic.name}`]
-  const mayLoseParts = plan.isChecked !== true && /\b(key|headers)\b/i.test(topic.derivation!.sql)
-  const review = mayLoseParts ? await ifPossible(context, run => reviewOf(topic.derivation!, run)) : undefined
-  const warnings = review?.lostParts.map(lostPartWarning) ?? []
+  const warnings: string[] = []
   if (plan.v === 1 && !passesBytes(plan) && plan.sources.some(({ fields }) => fields.length > 0))
     return [
-      ...warnings,
       `Release 0.4.0 has set its query, so the fields that it passes on are typed and printed again: times are in UTC, objects lack their later members, and a value of another type fails its record. ${again}`,
     ]
   for (const [at, { id, name }] of topic.derivation!.sources.entries()) {

@@ -1,5 +1,5 @@
 /** Operations on derived topics (docs/DERIVED.md). Kafka has no API for them. */
-import { isDerived } from '../../../../storage/journal/derivations.ts'
+import { failedRecordOf, isDerived } from '../../../../storage/journal/derivations.ts'
 import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { collisionKey } from '../../../../storage/journal/state.ts'
@@ -30,12 +30,14 @@ import { hidingSources } from './lacks.ts'
 import { historyWarnings } from './retention.ts'
 import { feeds, keyConflict } from './rules.ts'
 import { alteredShapeOf, shapeOf } from './shape.ts'
-import type { Given, Shape } from './shape.ts'
+import type { Choices, Given, Shape } from './shape.ts'
 import { lackWarnings, statusesOf, visibleDerived } from './status.ts'
 import { tryDefinition } from './trial.ts'
 
 /** Limits the derived topics of a cluster, because every broker holds all definitions in memory. */
 const DERIVED_MAX = 1000
+/** A skipped record may have to wait while records of other partitions stop the topic. */
+const SKIPPED_MAX = 20
 
 export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerContext> = {
   async 'GET /derived-topics'({ topic }, context) {
@@ -65,7 +67,7 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
     return await statusOf(await change(topic, pause, 'paused', context), context)
   },
 
-  async 'POST /derived-topics/:topic/resume'({ topic: name, skipLost }, context) {
+  async 'POST /derived-topics/:topic/resume'({ topic: name, skipLost, skipFailed }, context) {
     const topic = await derivedNamed(name, context)
     const starts = new Map<TopicId, number[]>()
     for (const { id, name: sourceName } of topic.derivation!.sources) {
@@ -79,14 +81,21 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
         )
       if (skipLost) starts.set(id, await startsOf(source, 'earliest', context))
     }
-    const resume = (current: Derivation): Derivation => {
+    const resume: Change = (current, { topics }) => {
+      const failed = failedRecordOf(
+        current,
+        current.sources.map(source => topics.get(source.id)?.name ?? source.name),
+      )
+      if (skipFailed && failed === null) return new ApiError(409, 'NO_FAILED_RECORD', `topic ${name}: no failed record has stopped it`)
+      const skipped = skipFailed && { skipped: [...(current.skipped ?? []), failed!].slice(-SKIPPED_MAX) }
       const sources = current.sources.map(source => {
         const skipBelow = starts.get(source.id)?.map((start, partition) => Math.max(start, source.skipBelow[partition] ?? 0))
         return skipBelow === undefined ? source : { ...source, skipBelow }
       })
-      return current.state === 'running' && !skipLost ? current : { ...inState(current, 'running'), sources }
+      return current.state === 'running' && !skipLost ? current : { ...inState(current, 'running'), sources, ...skipped }
     }
-    return await statusOf(await change(topic, resume, skipLost ? 'resumed without lost records' : 'resumed', context), context)
+    const what = skipLost ? 'resumed without lost records' : skipFailed ? 'resumed without a failed record' : 'resumed'
+    return await statusOf(await change(topic, resume, what, context), context)
   },
 
   async 'DELETE /derived-topics/:topic'({ topic }, context) {
@@ -136,7 +145,7 @@ async function create(input: Checked<'POST /derived-topics'>, context: BrokerCon
 }
 
 async function dryRun(input: Checked<'POST /derived-topic-trials'>, context: BrokerContext) {
-  const { sql, from, alters, skipFiltered, limit } = input
+  const { sql, from, alters, limit } = input
   if (alters !== undefined && (input.partitions !== undefined || Object.keys(input.configs).length > 0))
     throw invalid('alters: the topic keeps its partitions and configs, so give neither')
   if (alters !== undefined) context.caller.require(onTopic('DESCRIBE_CONFIGS', alters), 'a dry run of alter')
@@ -144,23 +153,33 @@ async function dryRun(input: Checked<'POST /derived-topic-trials'>, context: Bro
   return await inJob(context, async job => {
     const definition = await define(job, sql, context)
     const shape =
-      topic === null
-        ? checkedShape('the derived topic', definition, input, context)
-        : checkedAlteration(topic, definition, skipFiltered, context)
+      topic === null ? checkedShape('the derived topic', definition, input, context) : checkedAlteration(topic, definition, input, context)
     const { sources } = await queryOf(sql, definition, from, topic, context)
     shape.warnings.push(...historyWarnings(shape, sources, context.parts.broker))
     return await tryDefinition(job, definition, shape, limit, context)
   })
 }
 
-async function alter({ topic: name, sql, from, onError, skipFiltered }: Checked<'PATCH /derived-topics/:topic'>, context: BrokerContext) {
-  if (sql === undefined && skipFiltered !== undefined) throw invalid('skipFiltered is set together with a query: give sql too')
+async function alter(input: Checked<'PATCH /derived-topics/:topic'>, context: BrokerContext) {
+  const { topic: name, sql, from, onError, skipFiltered, asEvents, force } = input
+  if (sql === undefined && (skipFiltered ?? asEvents) !== undefined)
+    throw invalid('skipFiltered and asEvents are set together with a query: give sql too')
   if (sql === undefined && onError === undefined) throw invalid('give sql or onError')
   const topic = await derivedNamed(name, context)
   if (sql !== undefined) requireWrites(name, context)
   const definition = sql === undefined ? null : await inJob(context, job => define(job, sql, context))
-  const shape = definition && checkedAlteration(topic, definition, skipFiltered, context)
+  const shape = definition && checkedAlteration(topic, definition, input, context)
   const query = shape && (await queryOf(sql!, { ...definition, plan: shape.plan }, from, topic, context))
+  const conflicts = [...new Set(shape?.conflicts?.map(({ text }) => text))]
+  if (conflicts.length > 0 && !force) {
+    const hint =
+      'Write the old fields beside the new ones until those topics are altered, or stop them with --force (force; in a declaration, allowDataLoss).'
+    throw new ApiError(409, 'BREAKS_DESCENDANTS', conflicts.join(' '), hint)
+  }
+  for (const reader of new Set(shape?.conflicts?.map(one => one.reader))) {
+    const reason = `a field that it reads was dropped from ${name}, or has another type. Set another query with bayou derive alter ${reader.name}`
+    await changeDerivation(context.parts.broker, reader, current => ({ ...inState(current, 'paused'), state: 'stopped', reason }))
+  }
   const hints = shape?.configs[HINTS]
   if (hints !== undefined && hints !== topic.configs[HINTS]) {
     const outcome = await context.parts.broker.topics.alterConfigs(name, configs => ({ ...configs, [HINTS]: hints }), {})
@@ -176,7 +195,7 @@ async function alter({ topic: name, sql, from, onError, skipFiltered }: Checked<
     context,
   )
   const status = { ...(await statusOf(altered, context)), configs: { ...altered.configs } }
-  return shape === null ? status : { ...status, warnings: await warningsOf(shape, altered, context) }
+  return shape === null ? status : { ...status, warnings: [...conflicts, ...(await warningsOf(shape, altered, context))] }
 }
 
 /** Makes the caller the owner, whose rights must have been checked. A stopped topic runs again. */
@@ -191,14 +210,14 @@ export async function takeOver(topic: TopicRecord, context: BrokerContext): Prom
 }
 
 /** Checks a new query against the topic and its descendants, and changes nothing. */
-function checkedAlteration(topic: TopicRecord, definition: Definition, skipFiltered: boolean | undefined, context: BrokerContext): Shape {
+function checkedAlteration(topic: TopicRecord, definition: Definition, choices: Choices, context: BrokerContext): Shape {
   const { config, journal } = context.parts.broker
   const conflict = keyConflict(definition.plan, topic, definition.sources, config)
   if (conflict !== null) throw invalid(conflict)
   if (feeds(topic.name, definition.sources, journal.state)) throw cycle(topic.name)
-  const { plan, warnings, ...shape } = alteredShapeOf(topic, definition, skipFiltered, config)
+  const { plan, ...shape } = alteredShapeOf(topic, definition, choices, config)
   const { conflicts, formerFields } = impactOf(topic, definition, context)
-  return { ...shape, plan: { ...plan, ...(formerFields.length > 0 && { formerFields }) }, warnings: [...conflicts, ...warnings], conflicts }
+  return { ...shape, plan: { ...plan, ...(formerFields.length > 0 && { formerFields }) }, conflicts }
 }
 
 async function warningsOf({ warnings }: Shape, target: TopicRecord, context: BrokerContext): Promise<string[]> {

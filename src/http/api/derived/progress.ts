@@ -10,6 +10,7 @@ import type { Asking } from '../../../calls/calls.ts'
 import { LocalConnection } from '../../../calls/local-connection.ts'
 import type { LocalParts } from '../../../calls/local-connection.ts'
 import { derivedHost, derivedIdOf } from '../../../security/derived-clients.ts'
+import type { Principal } from '../../../security/principal.ts'
 import type { LeftOut } from './left-out.ts'
 
 /** The progress in one partition of a source. */
@@ -27,9 +28,14 @@ const UNTIL_STABLE: ReadonlySet<number> = new Set([...TRANSIENT, KafkaError.UNST
 /**
  * Opens a connection with the owner's rights, which may also use the derived topic's group and transactional id. The caller must end it.
  */
-export function connectAs(topicId: TopicId, { owner, host }: Pick<Derivation, 'owner' | 'host'>, parts: LocalParts): LocalConnection {
+export function connectAs(
+  topicId: TopicId,
+  { owner, host }: Pick<Derivation, 'owner' | 'host'>,
+  parts: LocalParts,
+  principal: Principal = { type: 'User', name: owner },
+): LocalConnection {
   return new LocalConnection(parts, {
-    principal: { type: 'User', name: owner },
+    principal,
     clientHost: derivedHost(topicId, host),
     clientId: 'bayou-derive',
   })

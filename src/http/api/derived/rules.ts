@@ -24,17 +24,6 @@ export function keyConflict(plan: Plan, target: Configured, sources: readonly Co
   return `the query sets a new key, and both ${source.name} and ${target.name} are compacted: a tombstone has no fields to compute its new key from`
 }
 
-/**
- * Warns that compaction may drop rows. This is not a refusal, because only the actual records show whether one yields several rows with the
- * same key.
- */
-export function compactionWarnings(plan: Plan, target: Configured, config: Config): string[] {
-  if (!plan.multiplies || plan.sets.key || !isCompacted(target, config)) return []
-  return [
-    `A record can yield several rows, all with its key, and ${target.name} is compacted: only the last of them stays. To keep all, set its cleanup.policy to delete.`,
-  ]
-}
-
 /** Whether the rows or the failed records of the topic `name` reach one of the sources. */
 export function feeds(name: string, sources: readonly Pick<TopicRecord, 'id'>[], state: JournalState): boolean {
   const reached = new Set(sources.map(({ id }) => id))

@@ -13,7 +13,6 @@ import { askAll } from '../broker/reports.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { DerivedTopic } from '../contract/derived.ts'
 import { LATEST, offsetsAt } from '../kafka/partitions.ts'
-import { filterWarnings } from './deletes.ts'
 import { fieldWarnings } from './field-warnings.ts'
 import { chainOf, failureWarnings, hidingSources, lacksOf } from './lacks.ts'
 import { connectAs, positionsOf } from './progress.ts'
@@ -47,7 +46,6 @@ export async function lackWarnings(topics: readonly TopicRecord[], context: Brok
     ...lacksOf(topic, broker, currentTableOf(topic) !== null),
     ...chainOf(sourcesOf(topic), broker).flatMap(({ id }) => failures.get(id) ?? []),
     ...historyWarnings(topic, topic.derivation!.sources, broker),
-    ...filterWarnings(planOf(topic.derivation!), topic, sourcesOf(topic), broker.config),
   ]
 }
 

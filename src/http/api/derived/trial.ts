@@ -34,19 +34,28 @@ const details: Partial<Record<FailureKind, string>> = {
   type: 'The field has a value of another type than when the query was set.',
   json: 'The row has NaN or an infinity, which JSON lacks.',
   size: 'Even compressed, a row is larger than max.message.bytes of the derived topic, or all rows of the record have more than 16 MiB.',
-  key: 'The derived topic is compacted, and the row has no key.',
+  key: 'The derived topic is compacted, and the row has no key, or several rows have the key of their record.',
   timestamp: 'The timestamp is beyond message.timestamp.before.max.ms or message.timestamp.after.max.ms of the derived topic.',
 }
 
 export async function tryDefinition(
   job: Job,
   { sources }: Definition,
-  { plan, warnings, conflicts = [], ...target }: Shape,
+  { plan, warnings, conflicts: broken = [], ...target }: Shape,
   limit: number,
   context: BrokerContext,
 ): Promise<DerivedTrial> {
-  const { partitions, configs } = target
-  const trial: DerivedTrial = { partitions, configs, columns: [...plan.columns], records: [], failures: [], read: 0, warnings, conflicts }
+  const [{ partitions, configs }, conflicts] = [target, [...new Set(broken.map(({ text }) => text))]]
+  const trial: DerivedTrial = {
+    partitions,
+    configs,
+    columns: [...plan.columns],
+    records: [],
+    failures: [],
+    read: 0,
+    warnings: [...conflicts, ...warnings],
+    conflicts,
+  }
   const shown: DerivedTrial['records'][] = []
   for (const [index, source] of sources.entries()) {
     const starts = (await startsOf(source, 'earliest', context)).slice(0, PARTITIONS_MAX)

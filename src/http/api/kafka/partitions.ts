@@ -7,6 +7,7 @@ import { ZERO_UUID } from '../../../../protocol/schema/field.ts'
 import { TIMEOUT_MS, ask, check, failure, inChunks } from '../../../calls/calls.ts'
 import { OWN_REPLICA } from '../../../fetch/told-ends.ts'
 import { operations } from '../../../security/acls.ts'
+import type { Asking } from '../../../calls/calls.ts'
 import type { Context } from './calls.ts'
 
 export type ClusterMetadata = DecodedResponseOf<typeof Metadata>
@@ -93,7 +94,7 @@ export function byTopic<P extends Place, T>(places: readonly P[], entryOf: (plac
  * Returns the offsets at `timestamp`, which may be EARLIEST or LATEST, in the order of `places`. An offset is -1 if no record is that new.
  */
 export async function offsetsAt(
-  context: Context,
+  context: Asking,
   places: readonly Place[],
   timestamp: number,
   { isCommitted = false, of = 'source', mayLack = false }: OffsetOptions = {},
@@ -118,11 +119,7 @@ export async function offsetsAt(
 }
 
 /** Returns the start and end offsets, in the order of `places`. */
-export async function boundsOf(
-  context: Context,
-  places: readonly Place[],
-  options: Omit<OffsetOptions, 'mayLack'> = {},
-): Promise<Bounds[]> {
+export async function boundsOf(context: Asking, places: readonly Place[], options: Omit<OffsetOptions, 'mayLack'> = {}): Promise<Bounds[]> {
   const starts = await offsetsAt(context, places, EARLIEST)
   const ends = await offsetsAt(context, places, LATEST, options)
   return starts.map((start, index) => ({ start, end: Math.max(start, ends[index]!) }))

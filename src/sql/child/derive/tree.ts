@@ -106,6 +106,22 @@ export function literalOf(node: Node | undefined): { readonly kind: string; read
   return node?.['literal'] as ReturnType<typeof literalOf>
 }
 
+export function isNull(node: Node): boolean {
+  return node.class === 'CAST' ? isNull(node['child'] as Node) : /NULL/.test(literalOf(node)?.kind ?? '')
+}
+
+/** Returns a test of whether a part of a query reads a topic, directly or through common table expressions. */
+export function topicReaderOf(query: Node): (part: object | undefined) => boolean {
+  const named = [...nodesOf(query)].flatMap(({ cte_map: all }) => all?.map ?? [])
+  const readsTopic = (part: object | undefined, unseen: typeof named): boolean =>
+    nodesOf(part).some(({ type, qualified_name: name }) => {
+      if (type !== 'BASE_TABLE') return false
+      const { true: same = [], false: rest = [] } = Object.groupBy(unseen, ({ key }) => `${folded(key) === folded(name!.path!.join('.'))}`)
+      return same.length === 0 || same.some(({ value }) => readsTopic(value, rest))
+    })
+  return part => readsTopic(part, named)
+}
+
 /** The name in lower case of the column that an item of a SELECT makes. It is empty if DuckDB chooses it. */
 export function nameOf({ alias, column_names: path }: Node): string {
   return folded(alias ?? path?.at(-1) ?? '')

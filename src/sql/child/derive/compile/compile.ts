@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
-import type { DeriveCalls, QuerySource, Review } from '../../../derive/calls.ts'
-import { lostPartCure, unprovedOf } from '../../../derive/forms.ts'
+import type { DeriveCalls, Query, QuerySource, Review } from '../../../derive/calls.ts'
+import { unprovedOf } from '../../../derive/forms.ts'
 import { elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
@@ -13,8 +13,9 @@ import { constructsIn } from './constructs.ts'
 import { Declarations } from './declarations.ts'
 import { filtersOf } from '../filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
+import { hasNullKey, keyFormsOf } from './key-forms.ts'
 import { leavesIn } from './leaves.ts'
-import { lostPartsIn } from './lost-parts.ts'
+import { lostMaskIn, shadowedMaskIn } from './lost-parts.ts'
 import { outlineOf } from './outlines.ts'
 import { isPart, partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
@@ -25,7 +26,7 @@ import { probeOf } from './probes.ts'
 import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
 import { columnsOf, over } from '../relations.ts'
-import { Rewriter, fillsAfter } from './rewrite.ts'
+import { Rewriter, fillsAfter, selectsTombstones } from './rewrite.ts'
 import { withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
 import { aliasOf, namesIn, nodesOf, parsed, refusal, selectOf, selectsOf } from '../tree.ts'
@@ -38,21 +39,31 @@ type Bound = Awaited<ReturnType<typeof bind>>
 
 const DECLARED_MAX = 200
 
+export async function compile(connection: DuckDBConnection, input: Query): Promise<Result> {
+  const result = await compileQuery(connection, input)
+  if (result.omits?.includes('key') !== true || !input.sources.some(({ hasKeys }) => hasKeys)) return result
+  const keyForms = await keyFormsOf(connection, input, sql => compileQuery(connection, { ...input, sql }).catch(undefinedIfInvalid))
+  return { ...result, findings: { ...result.findings, keyForms } }
+}
+
 export async function review(connection: DuckDBConnection, stored: Parameters<DeriveCalls['review']>[0]): Promise<Review> {
   const query = await parsed(connection, stored.sql)
-  return { isFaithful: (await faithfulPrintOf(connection, query)) !== null, lostParts: lostPartsIn(query, stored.columns, stored.sources) }
+  return {
+    isFaithful: (await faithfulPrintOf(connection, query)) !== null,
+    lostMask: lostMaskIn(query, stored.columns, stored.sources) ?? null,
+  }
 }
 
 function undefinedIfInvalid(error: unknown): undefined {
   if (!(error instanceof SqlError)) throw error
 }
 
-export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
+async function compileQuery(connection: DuckDBConnection, { sql, sources: given, copiesParts = false }: Query): Promise<Result> {
   const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
   const declarations = new Declarations(query, given)
   const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access)
   const compileBy = async (rewriter: Rewriter): Promise<Result> =>
-    compileTree(connection, await bind(connection, query, rewriter, given), declarations)
+    compileTree(connection, await bind(connection, query, rewriter, given), declarations, copiesParts)
   for (let mended = 0; ; mended++) {
     const rewriter = rewriterOf('types')
     try {
@@ -88,19 +99,21 @@ async function withTexts(
   return newest ?? (withText.passed.hasTexts ? await alike(withText) : undefined) ?? typed
 }
 
-async function compileTree(connection: DuckDBConnection, bound: Bound, { declared }: Declarations): Promise<Result> {
+async function compileTree(connection: DuckDBConnection, bound: Bound, { declared }: Declarations, copiesParts: boolean): Promise<Result> {
   const { written, rewriter } = bound
-  const statement = await statementOf(connection, bound)
+  const statement = await statementOf(connection, bound, copiesParts)
   const members = new UsedMembers(statement.applications)
   const sources = await shapesOf(bound, members)
-  const lostParts = lostPartsIn(written, statement.compiled.columns, sources)
-  const { part } = lostParts.find(({ isMask }) => isMask) ?? {}
-  if (part !== undefined)
+  const shadowed = shadowedMaskIn(written, bound.outputs, sources)
+  if (shadowed !== undefined)
+    throw refusal(`two columns ${shadowed}`, `Leave one out, as in SELECT * EXCLUDE (${shadowed}), NULL AS ${shadowed}.`)
+  const [implied] = copiesParts ? [] : impliedParts(written, bound.outputs, sources)
+  if (implied !== undefined)
     throw refusal(
-      `a column ${part} that does not reach its result, because readers would get the ${part} of the source`,
-      lostPartCure(part),
+      `a nested field that would become the ${implied} of the record`,
+      `To keep it as a field, select it AS value_${implied}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${implied}".`,
     )
-  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts }
+  const findings = await findingsOf(bound, sources, declared)
   const unproved = {
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
     ...(castsBytes(statement.applications) && { castsBytes: true as const }),
@@ -145,7 +158,7 @@ async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewri
 }
 
 /** Returns what each step runs, and the applications in DuckDB's plan of it. */
-async function statementOf(connection: DuckDBConnection, bound: Bound) {
+async function statementOf(connection: DuckDBConnection, bound: Bound, copiesParts: boolean) {
   const { written, rewriter, tree, rewritten, empty, outputs, parts, copies, sqlOf, binds } = bound
   const { passed, mayDrop } = rewriter
   const computed = [...parts.members.keys()].filter(at => !copies.every(all => all.some(({ member }) => member === at)))
@@ -153,11 +166,14 @@ async function statementOf(connection: DuckDBConnection, bound: Bound) {
   const texts = computed.map(at => parts.members[at]!.json)
   const isCopied = hasMembers ? computed.length === 0 : parts.members.length === 0 && copies.every(all => all.length > 0)
   const value = isCopied ? null : hasMembers ? `concat_ws(${literal(separator)}, ${texts.join(', ')})` : parts.value
-  const key = rewriter.keepsKey ? null : parts.key
+  const omits = copiesParts || rewriter.isBare ? [] : (['key', 'headers'] as const).filter(part => parts[part] === null)
+  const lacksKey = omits.includes('key') || (!copiesParts && hasNullKey(written))
+  const key = lacksKey || rewriter.keeps('key') ? null : parts.key
+  const headers = !copiesParts && rewriter.keeps('headers') ? null : parts.headers
   const keyPlace = outputs.findIndex(({ name }) => folded(name) === 'key')
   const elements = passed.positions.size > 0 ? positionsName : elementName
-  const others = [key, parts.timestamp, parts.headers, ...(copies.flat().some(copy => 'listDepth' in copy) ? [elements] : [])]
-  const selected = [rowName, value, ...others].map(part => part ?? 'NULL')
+  const others = [key, parts.timestamp, headers, ...(copies.flat().some(copy => 'listDepth' in copy) ? [elements] : [])]
+  const selected = [rowName, value, ...(lacksKey ? others.with(0, 'NULL::BLOB') : others)].map(part => part ?? 'NULL')
   const statement = `SELECT ${selected.join(', ')} FROM (${rewritten}) ORDER BY ${rowName}, ${orderName}`
   await outputsOf(connection, over(empty, statement))
   const applications = await applicationsOf(connection, over(empty, statement))
@@ -181,7 +197,8 @@ async function statementOf(connection: DuckDBConnection, bound: Bound) {
     ...(hasMembers && { members: parts.members.map(({ field }) => field), computed }),
     ...(onlyCopies && { onlyCopies }),
     columns: outputs.map(({ name, type }) => ({ name, type: type.alias ?? type.toString() })),
-    sets: { key: key !== null, timestamp: parts.timestamp !== null, headers: parts.headers !== null },
+    sets: { key: key !== null || lacksKey, timestamp: parts.timestamp !== null, headers: headers !== null || omits.includes('headers') },
+    ...(omits.length > 0 && { omits }),
     ...(key !== null && mapsKeys(written, keyPlace) && { mapsKeys: true }),
     multiplies: rewriter.multiplies,
   }
@@ -244,7 +261,8 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
     readsChanges,
     choosesDeletes,
     fillsAfter: fillsAfter(written),
-    impliedParts: impliedParts(written, outputs, shapes),
+    selectsTombstones: selectsTombstones(written),
+    hasNullKey: hasNullKey(written),
     passesTruncates,
   }
 }

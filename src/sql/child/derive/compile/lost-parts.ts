@@ -1,42 +1,43 @@
-/** Only the result columns of a query set parts of the record. Finds those that it sets elsewhere, as in a subquery, and thus without effect. */
-import type { LostPart } from '../../../derive/calls.ts'
-import type { Compiled, SourceShape } from '../../../derive/plan.ts'
+/** Only the result columns of a query set parts of the record. Finds a key or headers that it masks elsewhere, and thus without effect. */
+import type { SourceShape } from '../../../derive/plan.ts'
 import { recordAlias } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
-import { aliasOf, argumentsOf, castTypeOf, leadingItemsOf, literalOf, namesIn, nodesOf } from '../tree.ts'
+import { aliasOf, argumentsOf, castTypeOf, isNull, leadingItemsOf, literalOf, namesIn, nodesOf, topicReaderOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
-/** `query` is the tree as it was written. */
-export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: readonly SourceShape[]): LostPart[] {
-  const nodes = [...nodesOf(query)]
-  const named = nodes.flatMap(({ cte_map: all }) => all?.map ?? [])
-  const readsTopic = (part: object | undefined, unseen = named): boolean =>
-    nodesOf(part).some(({ type, qualified_name: name }) => {
-      if (type !== 'BASE_TABLE') return false
-      const { true: same = [], false: rest = [] } = Object.groupBy(unseen, ({ key }) => `${folded(key) === folded(name!.path!.join('.'))}`)
-      return same.length === 0 || same.some(({ value }) => readsTopic(value, rest))
-    })
+type Columns = readonly { readonly name: string }[]
+
+/** Returns the part that the query sets after a star which has it already, so that DuckDB renames the later column. */
+export function shadowedMaskIn(query: Node, columns: Columns, sources: readonly SourceShape[]): string | undefined {
+  const names = new Set(columns.map(({ name }) => folded(name)))
+  const lists = [...nodesOf(query)].map(({ select_list: items = [] }) =>
+    items.slice(items.findIndex(item => item.class === 'STAR') + 1 || Infinity),
+  )
+  const isRenamed = (part: string): boolean => names.has(`${part}_1`) && !folded(JSON.stringify([query, sources])).includes(`"${part}_1"`)
+  return ['key', 'headers'].find(
+    part => isRenamed(part) && lists.flat().some(({ alias = '' }) => folded(alias).replace(`${recordAlias}.`, '') === part),
+  )
+}
+
+/** For a query whose rows get the parts that it does not select. `query` is the tree as it was written. */
+export function lostMaskIn(query: Node, columns: Columns, sources: readonly SourceShape[]): string | undefined {
+  const [nodes, readsTopic] = [[...nodesOf(query)], topicReaderOf(query)]
   const lists = nodes.flatMap(({ select_list: items, from_table: from }) => (items !== undefined && readsTopic(from) ? [items] : []))
   const items = lists.flat()
   // A list of names, or the first branch of a union, renames columns by their place. So they may well reach the result.
   const namesOf = (node: Node): string[] | undefined => node.column_name_alias ?? (node['aliases'] as string[] | undefined)
   const placed = new Set(nodesOf(nodes.map(node => (node.type === 'SET_OPERATION_NODE' ? node.children!.slice(1) : namesOf(node) && node))))
-  const has = (name: string): boolean => columns.some(column => folded(column.name) === name)
   // A helper column is one of several pieces into which its SELECT splits an element of an unnested list. Any other may be a mask.
   const unnested = nodes.filter(node => /^unnest$/i.test((node.function ?? node).function_name ?? ''))
   const isHelper = (value: Node | undefined): boolean =>
     unnested.some(node => folded(namesOf(node)?.[0] ?? aliasOf(node)) === splitBy(value)) &&
     lists.some(list => list.includes(value!) && list.some(item => item !== value && splitBy(item) === splitBy(value)))
-  return ['key', 'headers', 'timestamp'].flatMap((part): LostPart | [] => {
+  const isLost = (part: string): boolean => {
+    if (columns.some(({ name }) => folded(name) === part)) return false
     const isPart = (name = ''): boolean => [part, `${recordAlias}.${part}`].includes(folded(name))
     const passes = (item: Node): boolean => isPart(ownNameOf(item)) && isPart(item.alias ?? item.column_names?.at(-1))
     const sets = (item: Node): boolean => isPart(item.alias) && !passes(item)
-    if (has(part)) {
-      // If a star has a column of that name already, DuckDB renames the later one.
-      const isRenamed = has(`${part}_1`) && !folded(JSON.stringify([query, sources])).includes(`"${part}_1"`)
-      const isLater = lists.some(list => list.slice(0, Math.max(0, list.findIndex(sets))).some(item => item.class === 'STAR'))
-      return isRenamed && isLater ? { part, isMask: true } : []
-    }
+    if (items.some(star => star.relation_name === undefined && star.exclude_list?.some(isPart) === true)) return true
     const replaced = items.flatMap(({ replace_list: list = [] }) => list.filter(({ key }) => isPart(key)).map(({ value }) => value))
     const values = [...items.filter(sets), ...replaced]
     const renames = items.flatMap(({ rename_list: list = [] }) => list)
@@ -52,11 +53,10 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
       node => leadingItemsOf((node['query_node'] as Node | undefined) ?? node.subquery?.node ?? {})[namesOf(node)!.findIndex(isPart)],
     )
     const setting = [...given, ...values.filter(value => isNull(value) || !placed.has(value))]
-    const isMask = part !== 'timestamp' && (renames.some(({ value }) => isPart(value)) || !setting.every(isHelper))
-    if ((values.some(isNull) && !isPadded) || ((values.length > 0 || isGiven) && !isRead)) return { part, isMask }
-    const isExcluded = items.some(star => star.relation_name === undefined && star.exclude_list?.some(isPart) === true)
-    return isExcluded || (part !== 'timestamp' && values.some(value => ownNameOf(value) === undefined)) ? { part, isMask: false } : []
-  })
+    const isMask = renames.some(({ value }) => isPart(value)) || !setting.every(isHelper)
+    return isMask && ((values.some(isNull) && !isPadded) || ((values.length > 0 || isGiven) && !isRead))
+  }
+  return shadowedMaskIn(query, columns, sources) ?? ['key', 'headers'].find(isLost)
 }
 
 /** The name of the column or member that an expression only takes, decodes or prints. */
@@ -73,8 +73,4 @@ function ownNameOf(node: Node): string | undefined {
 function splitBy(node: Node = {}): string | undefined {
   if (node.type === 'ARRAY_EXTRACT') return splitBy(node.children![0])
   return /split|regexp_extract/i.test(node.function_name ?? '') ? argumentsOf(node)[0]?.column_names?.map(folded).at(-1) : undefined
-}
-
-function isNull(node: Node): boolean {
-  return node.class === 'CAST' ? isNull(node['child'] as Node) : /NULL/.test(literalOf(node)?.kind ?? '')
 }

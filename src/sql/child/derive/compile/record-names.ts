@@ -59,7 +59,7 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
 }
 
 /**
- * Returns the result columns that set a part of the record only because a nested field has that name, as in `SELECT object.*`. `query` is
+ * Returns the result columns that would set a part of the record only because a nested field has that name, as in `SELECT object.*`. `query` is
  * the tree as it was written.
  */
 export function impliedParts(query: Node, columns: readonly { readonly name: string }[], shapes: readonly SourceShape[]): string[] {

@@ -55,10 +55,13 @@ export class Rewriter {
   readonly readsChanges: boolean
   readonly choosesDeletes: boolean
   readonly passesTruncates: boolean
-  /** The select-list positions at which the parts of unions have the column `key` of their source. */
-  readonly #keyPlaces = new Set<number>()
-  /** Whether a SELECT does not pass on the column `key` of its source, or a FROM renames it. */
-  #losesKey = false
+  /** Whether each select is `SELECT * FROM topic`, with at most a WHERE. */
+  readonly isBare: boolean
+  /**
+   * The parts of the record that all SELECTs so far pass on as they are, each with the select-list positions at which the parts of unions
+   * have it.
+   */
+  readonly #kept = new Map(['key', 'headers'].map(part => [part, new Set<number>()]))
   readonly #functions: Functions
   /** The sources and the common table expressions that are read. */
   readonly #seen = new Set<unknown>()
@@ -83,7 +86,8 @@ export class Rewriter {
     this.choosesDeletes = tested.has('value') || (this.readsChanges && tested.has('op'))
     this.passesTruncates = this.readsChanges && !this.choosesDeletes && keepsOp(query)
     if (this.passesTruncates) passTruncates(query)
-    if (this.#isBare(query)) for (const select of selectsOf(query)) select.select_list = [column('value')]
+    this.isBare = this.#isBare(query)
+    if (this.isBare) for (const select of selectsOf(query)) select.select_list = [column('value')]
     this.passed = new PassedFields(query, {
       uses: this.uses,
       access,
@@ -92,9 +96,9 @@ export class Rewriter {
     })
   }
 
-  /** Whether a column `key` of the query is known to be that of the source. */
-  get keepsKey(): boolean {
-    return !this.#losesKey && this.#keyPlaces.size <= 1
+  /** Whether the query's column of this name is known to be that of the source. */
+  keeps(part: 'key' | 'headers'): boolean {
+    return (this.#kept.get(part)?.size ?? Infinity) <= 1
   }
 
   /** Throws SqlError. */
@@ -124,7 +128,6 @@ export class Rewriter {
       throw refusal(`names that begin with ${hiddenPrefix}`, 'Choose another name.')
   }
 
-  /** Whether each select of a query is `SELECT * FROM topic`, with at most a WHERE. */
   #isBare(query: Node): boolean {
     if (query.cte_map?.map !== undefined) return false
     if (query.type === 'SET_OPERATION_NODE') return query.children!.every(child => this.#isBare(child))
@@ -147,7 +150,7 @@ export class Rewriter {
     for (const { key, value } of node.cte_map?.map ?? []) {
       const flows = this.#flows(value.query_node, ctes)
       if (flows) visit?.(value, ctes)
-      this.#losesKey ||= flows && 'aliases' in value
+      if (flows && 'aliases' in value) this.#kept.clear()
       ctes = new Map(ctes).set(folded(key), flows)
     }
     return ctes
@@ -192,7 +195,7 @@ export class Rewriter {
     if (parts.some(node => node.class === 'STAR' && folded(node.relation_name ?? '') === folded(alias) && !items.includes(node)))
       throw refusal(`${alias}.* in a subquery`, 'Name the columns.')
     for (const item of items) if (item.class === 'STAR') this.#star(item, tables)
-    this.#noteKey(select, tables, branches.length > 0)
+    for (const part of this.#kept.keys()) this.#noteKept(part, select, tables, branches.length > 0)
     if (selectsOf(this.#root).includes(select) && use !== undefined)
       for (const item of items) if (!this.passed.items.has(item)) passItem(item, alias, use, names)
     this.filters ||= where !== undefined
@@ -212,22 +215,22 @@ export class Rewriter {
     return selectOf([{ class: 'STAR', type: 'STAR', replace_list: [numbered] }], { type: 'SUBQUERY', subquery: { node: select } })
   }
 
-  #noteKey({ select_list: items = [], from_table: from }: Node, { flowing }: Tables, isInUnion: boolean): void {
+  #noteKept(part: string, { select_list: items = [], from_table: from }: Node, { flowing }: Tables, isInUnion: boolean): void {
     const { alias, use } = flowing!
-    const isKey = (item: Node): boolean =>
-      nameOf(item) === 'key' && ['key', `${folded(alias)}.key`].includes(folded(item.column_names?.join('.') ?? ''))
-    const [keyAt, starAt] = [items.findIndex(isKey), items.findIndex(item => item.class === 'STAR')]
+    const isKept = (item: Node): boolean =>
+      nameOf(item) === part && [part, `${folded(alias)}.${part}`].includes(folded(item.column_names?.join('.') ?? ''))
+    const [at, starAt] = [items.findIndex(isKept), items.findIndex(item => item.class === 'STAR')]
     const star = items[starAt]
     const isInStar =
       use === undefined &&
       from!.type !== 'JOIN' &&
       star !== undefined &&
       folded(star.relation_name ?? alias) === folded(alias) &&
-      !changedBy(star).some(name => folded(name) === 'key') &&
+      !changedBy(star).some(name => folded(name) === part) &&
       star.rename_list === undefined &&
-      !items.map(nameOf).includes('key')
-    if (isInUnion) this.#keyPlaces.add(keyAt)
-    this.#losesKey ||= isInUnion ? keyAt < 0 || (starAt >= 0 && starAt < keyAt) : keyAt < 0 && !isInStar
+      !items.map(nameOf).includes(part)
+    if (isInUnion) this.#kept.get(part)!.add(at)
+    if (isInUnion ? at < 0 || (starAt >= 0 && starAt < at) : at < 0 && !isInStar) this.#kept.delete(part)
   }
 
   #unnests({ class: kind, function_name: name = '' }: Node): boolean {
@@ -267,7 +270,7 @@ export class Rewriter {
     const excluded = [...star.exclude_list, ...qualified.filter(isOfSource).map(one => one.column)]
     const kept = excluded.find(name => /^(key|headers|timestamp)$/i.test(name))
     if (kept !== undefined)
-      throw refusal(`EXCLUDE (${kept}), because a record keeps that part of its source`, `To drop it, add NULL AS ${kept} to the SELECT.`)
+      throw refusal(`EXCLUDE (${kept}), because a star stands only for fields`, `To drop it, add NULL AS ${kept} to the SELECT.`)
     const starred = [...use.starred(excluded), ...changedIn(star)]
     for (const name of starred) use.name([name])
     use.inStars = [...new Set([...(use.inStars ?? []), ...starred])]
@@ -297,7 +300,7 @@ export class Rewriter {
     if (table['at_clause'] !== undefined) throw refusal('AT', 'It reads the records of its sources, not versions of their tables.')
     const alias = aliasOf(table)
     tables.flowing = { alias }
-    this.#losesKey ||= table.column_name_alias !== undefined
+    if (table.column_name_alias !== undefined) this.#kept.clear()
     if (table.type === 'SUBQUERY') table.subquery!.node = this.#query(table.subquery!.node, ctes, [])
     else if (cteOf(table, ctes) === undefined) {
       if (table.column_name_alias !== undefined)
@@ -349,6 +352,14 @@ function keepsOp({ select_list: items = [], from_table: from, cte_map: ctes }: N
     item.class === 'STAR'
       ? folded(item.relation_name ?? table) === table && !changedBy(item).map(folded).includes('op')
       : ['op', `${table}.op`].includes(folded(item.column_names?.join('.') ?? '')) && folded(item.alias ?? 'op') === 'op',
+  )
+}
+
+/** Whether a query has `value IS NULL` as a condition of its own. */
+export function selectsTombstones(query: Node): boolean {
+  const conditions = nodesOf(query).flatMap(({ where_clause: where }) => conjunctsOf(where as Node | undefined))
+  return conditions.some(
+    ({ type, children }) => type === 'OPERATOR_IS_NULL' && /^(record\.)?value$/i.test(children![0]!.column_names?.join('.') ?? ''),
   )
 }
 

@@ -72,12 +72,15 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
     const kind = isBeyond || outcome.faults.has(row) ? null : batches.add(record, partition, outcome.rows, row)
     const fault = isBeyond ? undefined : kind === null ? outcome.faults.get(row) : { kind }
     const failure = fault && { partition, offset: record.offset, ...fault }
-    if (isBeyond || (failure !== undefined && inARow >= step.failuresMax)) {
+    const isSkipped = failure && step.skipped?.some(one => one.partition === partition && one.offset === record.offset)
+    if (isBeyond || (failure !== undefined && inARow >= step.failuresMax && isSkipped !== true)) {
       result = { ...result, next: { partition, offset: record.offset }, stoppedBy: failure ?? null }
       return false
     }
     inARow = failure === undefined ? 0 : inARow + 1
     if (failure !== undefined) failures.push(failure)
+    // A failed record has no rows, so the outdated row of its key is deleted.
+    if (failure !== undefined && step.plan.rules !== undefined) batches.add(record, partition, outcome.rows, row, 0)
     if (copier.noteTaker.fields.size > namesNoted) examples.push([partition, record.offset])
     namesNoted = copier.noteTaker.fields.size
     done++

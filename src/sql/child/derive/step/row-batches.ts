@@ -10,7 +10,7 @@ import { hasBytes, idHeaders } from '../../../../../storage/values/schema/schema
 import type { DerivationStep, StepResult } from '../../../derive/calls.ts'
 import { originHeader, originPrefix } from '../../../derive/origin.ts'
 import type { FailureKind } from '../../../derive/origin.ts'
-import { keepsPartitions, separator } from '../../../derive/plan.ts'
+import { deletesKeys, keepsPartitions, separator } from '../../../derive/plan.ts'
 import type { FieldCopier } from '../json/field-copier.ts'
 import { BYTES_MAX } from './rows.ts'
 import type { Rows, RowsByRecord } from './rows.ts'
@@ -60,6 +60,7 @@ const BATCH_BYTES = 1024 * 1024
 /** Upper bound in bytes for the length fields of a record and its header `bayou.origin`, which names the source record. */
 const RECORD_OVERHEAD = 110
 const HEADER_OVERHEAD = 10
+const NO_HEADERS: readonly RecordHeader[] = []
 const ORIGIN = Buffer.from(originHeader)
 /** Stands for the row of a record that has none, and becomes a tombstone. */
 const NO_ROW = -1
@@ -69,6 +70,8 @@ const [NAN, INF] = ['nan', 'inf'].map(word => Buffer.from(word).readUIntBE(0, 3)
 export class RowBatches {
   readonly #step: DerivationStep
   readonly #copier: FieldCopier
+  readonly #deletesKeys: boolean
+  readonly #omitsHeaders: boolean
   /** A first guess of the size of a batch. */
   readonly #capacity: number
   readonly #open = new Map<number, BatchBuilder>()
@@ -93,15 +96,20 @@ export class RowBatches {
     this.#write = write
     this.#step = step
     this.#copier = copier
+    this.#deletesKeys = deletesKeys(step.plan, step.source, step.target.isCompacted)
+    this.#omitsHeaders = step.plan.omits?.includes('headers') === true
     const bytes = step.parts.reduce((sum, part) => sum + part.bytes, BATCH_HEADER_SIZE * step.target.partitions)
     this.#capacity = Math.min(BATCH_BYTES, Math.ceil(bytes / step.target.partitions))
   }
 
   /** Adds all rows of a record, or else none and returns why. `number` is that of the record in the step. */
-  add(record: RecordCursor, partition: number, all: RowsByRecord, number: number): FailureKind | null {
+  add(record: RecordCursor, partition: number, all: RowsByRecord, number: number, rows = all.counts[number]!): FailureKind | null {
+    const { plan, target } = this.#step
+    // Compaction would keep only the last of these rows.
+    if (rows > 1 && record.valueStart >= 0 && target.isCompacted && !plan.sets.key && plan.rules !== undefined) return 'key'
     // If the query returns no row for a record, its key must leave the derived topic: a tombstone is written.
-    const leaves = all.counts[number] === 0 && this.#keepsKeyOf(record)
-    const count = leaves ? 1 : all.counts[number]!
+    const leaves = rows === 0 && this.#keepsKeyOf(record)
+    const count = leaves ? 1 : rows
     let bytes = 0
     this.#values.used = 0
     for (let at = 0; at < count; at++) {
@@ -123,9 +131,7 @@ export class RowBatches {
   }
 
   #keepsKeyOf(record: RecordCursor): boolean {
-    const { target, plan } = this.#step
-    if (plan.skipsFiltered === true) return false
-    return (target.isCompacted || plan.passesDeletes === true) && !plan.sets.key && record.keyStart >= 0
+    return this.#deletesKeys && record.keyStart >= 0
   }
 
   /** Writes the last batches, and lists all that were written. Those of one partition are in order. */
@@ -160,10 +166,9 @@ export class RowBatches {
     if (!isAbsent && !(timestamp >= target.timestampsMs[0] && timestamp <= target.timestampsMs[1])) return 'timestamp'
     // The tombstone for a record that the query has filtered out does not get that record's headers.
     derived.headers = plan.sets.headers || (row === NO_ROW && record.valueStart >= 0) ? headersOf(rows.headers[row] ?? null) : null
-    const headerBytes =
-      derived.headers?.reduce((sum, one) => sum + HEADER_OVERHEAD + one.key.length + (one.value?.length ?? 0), 0) ??
-      record.recordEnd - record.headersStart
-    derived.bytes = RECORD_OVERHEAD + key.length + value.length + headerBytes
+    const ownBytes = derived.headers?.reduce((sum, one) => sum + HEADER_OVERHEAD + one.key.length + (one.value?.length ?? 0), 0) ?? 0
+    const copiedBytes = derived.headers === null || this.#omitsHeaders ? record.recordEnd - record.headersStart : 0
+    derived.bytes = RECORD_OVERHEAD + key.length + value.length + ownBytes + copiedBytes
     return null
   }
 
@@ -208,7 +213,7 @@ export class RowBatches {
   #addTo(builder: BatchBuilder, derived: Derived, record: RecordCursor, sourcePartition: number): void {
     const { key, value, timestamp } = derived
     const { sourceId } = this.#step
-    addHeaders(builder, derived, record)
+    addHeaders(builder, derived, record, this.#omitsHeaders)
     if (sourcePartition !== this.#originPartition) this.#originStart = this.#origin.write(originPrefix(sourceId, sourcePartition), 'latin1')
     this.#originPartition = sourcePartition
     const originEnd = writeDigits(this.#origin, this.#originStart, record.offset)
@@ -225,20 +230,22 @@ function writeDigits(bytes: Uint8Array, start: number, number: number): number {
   return end
 }
 
-/** Adds the headers of a row. A schema id header is kept only if the key or value that it describes is unchanged. */
-function addHeaders(builder: BatchBuilder, { key, value, headers }: Derived, record: RecordCursor): void {
-  if (headers === null && record.headerCount === 0) return
-  for (const header of headers ?? []) if (!ORIGIN.equals(header.key as Uint8Array)) builder.addHeader(header.key, header.value)
-  if (headers !== null) return
+/**
+ * Adds the headers of a row. A header with a schema id belongs to the key or value that it describes: it is kept only if that is
+ * unchanged, and then also if the query omits the headers.
+ */
+function addHeaders(builder: BatchBuilder, { key, value, headers }: Derived, record: RecordCursor, areOmitted: boolean): void {
+  for (const header of headers ?? NO_HEADERS) if (!ORIGIN.equals(header.key as Uint8Array)) builder.addHeader(header.key, header.value)
+  if (record.headerCount === 0 || (headers !== null && !areOmitted)) return
   const { bytes } = record
   for (record.rewindHeaders(); record.nextHeader();) {
     const { headerKeyStart: start, headerKeyEnd: end, headerValueStart: valueStart } = record
-    const isStale =
-      hasBytes(bytes, start, end, ORIGIN) ||
-      (hasBytes(bytes, start, end, idHeaders.value) &&
-        (value.bytes === null || !hasBytes(bytes, record.valueStart, record.valueEnd, value.view!))) ||
-      (hasBytes(bytes, start, end, idHeaders.key) && (key.bytes === null || !hasBytes(bytes, record.keyStart, record.keyEnd, key.view!)))
-    if (!isStale) builder.addHeaderRange(bytes, start, end, valueStart < 0 ? null : bytes, valueStart, record.headerValueEnd)
+    const isKept = hasBytes(bytes, start, end, idHeaders.value)
+      ? value.bytes !== null && hasBytes(bytes, record.valueStart, record.valueEnd, value.view!)
+      : hasBytes(bytes, start, end, idHeaders.key)
+        ? key.bytes !== null && hasBytes(bytes, record.keyStart, record.keyEnd, key.view!)
+        : !areOmitted && !hasBytes(bytes, start, end, ORIGIN)
+    if (isKept) builder.addHeaderRange(bytes, start, end, valueStart < 0 ? null : bytes, valueStart, record.headerValueEnd)
   }
 }
 
@@ -246,8 +253,9 @@ function bytesOf(part: DuckDBValue): Uint8Array | null {
   return part === null ? null : typeof part === 'string' ? Buffer.from(part) : (part as DuckDBBlobValue).bytes
 }
 
-function headersOf(list: DuckDBValue): RecordHeader[] {
-  const pairs = ((list as DuckDBListValue | null)?.items ?? []) as readonly DuckDBStructValue[]
+function headersOf(list: DuckDBValue): readonly RecordHeader[] {
+  if (list === null) return NO_HEADERS
+  const pairs = (list as DuckDBListValue).items as readonly DuckDBStructValue[]
   return pairs.map(({ entries }) => ({ key: bytesOf(entries['key'] ?? '')!, value: bytesOf(entries['value'] ?? null) }))
 }
 

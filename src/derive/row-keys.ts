@@ -1,0 +1,155 @@
+/**
+ * The keys that have a row in a derived topic. Only these get a tombstone, so that a filter does not show the keys that it rejects. They
+ * are read from the topic. Consumers keep a row after retention has deleted it, so the set is also saved from time to time.
+ */
+import { encodeBatch } from '../../protocol/records/encoder.ts'
+import { RecordCursor } from '../../protocol/records/record.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { jsonOrUndefined } from '../../storage/json/json-or-undefined.ts'
+import { rowKeysKey } from '../../storage/paths.ts'
+import { StopError } from '../../storage/tasks/supervisor.ts'
+import { TimeSlice } from '../../storage/tasks/time-slices.ts'
+import type { Broker } from '../api/common/services.ts'
+import type { Asking } from '../calls/calls.ts'
+import { boundsOf } from '../http/api/kafka/partitions.ts'
+import type { Evaluated } from '../sql/derive/evaluator.ts'
+import { KeyHashes } from './key-hashes.ts'
+import { SourceReader } from './source-reader.ts'
+
+/** The first line of the saved set. Its tables follow. `ends` are the offsets up to which it has the records of each partition. */
+interface Saved {
+  readonly topicId: string
+  readonly ends: readonly number[]
+  readonly seed: number
+  readonly counts: number[]
+  readonly sizes: readonly number[]
+}
+
+const SAVE_MS = 60_000
+/** A large set is saved less often. */
+const SAVED_BYTES_PER_MS = 50
+
+export class RowKeys {
+  /** False if the topic has lost records that the saved set lacks. */
+  isComplete = true
+  readonly #broker: Broker
+  readonly #asking: Asking
+  readonly #topic: TopicRecord
+  readonly #hashes: KeyHashes
+  #savedEnds: readonly number[]
+  #savedMs: number
+
+  private constructor(broker: Broker, asking: Asking, topic: TopicRecord, hashes: KeyHashes, ends: readonly number[]) {
+    this.#broker = broker
+    this.#asking = asking
+    this.#topic = topic
+    this.#hashes = hashes
+    this.#savedEnds = ends
+    this.#savedMs = asking.clock.monotonic()
+  }
+
+  /** The topic must have no open transaction. Throws ApiError, StoreError and StopError. */
+  static async load(broker: Broker, asking: Asking, topic: TopicRecord): Promise<RowKeys> {
+    const bounds = await boundsIn(asking, topic)
+    const stored = bounds.some(({ end }) => end > 0) ? await broker.engine.store.get(rowKeysKey(topic.location)) : null
+    const saved = stored && (await decoded(stored, topic, new TimeSlice(asking.clock)))
+    const hashes = saved?.hashes ?? new KeyHashes(Math.floor(broker.env.random() * 2 ** 31))
+    const keys = new RowKeys(broker, asking, topic, hashes, saved?.ends ?? [])
+    keys.isComplete = bounds.every(({ start }, at) => start <= (saved?.ends[at] ?? 0))
+    const positions = bounds.map(({ start, end }, at) => ({ offset: Math.min(end, Math.max(start, saved?.ends[at] ?? 0)), failed: 0 }))
+    const reader = new SourceReader(asking.kafka, topic.name, [{ topic, positions }])
+    while (bounds.some(({ end }, at) => positions[at]!.offset < end)) {
+      const { parts, problem } = await reader.fetch(true).catch((error: unknown) => {
+        throw error instanceof StopError ? new Error('retention has overtaken the reading of its keys') : error
+      })
+      if (problem !== null) throw new Error(problem)
+      for (const { partition, to, batches } of [...parts.values()].flat()) {
+        await keys.#take(batches)
+        positions[partition] = { offset: to, failed: 0 }
+      }
+    }
+    return keys
+  }
+
+  /** Notes the keys of the next batches, and returns these without the needless tombstones. If they are not committed, load the set again. */
+  async filtered(batches: Evaluated['batches']): Promise<Evaluated['batches']> {
+    const [cursor, slice, needless] = [
+      new RecordCursor(),
+      new TimeSlice(this.#asking.clock),
+      await this.#take(batches.map(([, batch]) => batch)),
+    ]
+    const result: [number, Uint8Array][] = []
+    for (const [at, [partition, batch]] of batches.entries()) {
+      const records = []
+      if (needless[at]!.size > 0)
+        for (cursor.reset(batch); cursor.next();) {
+          if (!needless[at]!.has(cursor.offset))
+            records.push({ timestamp: cursor.timestamp, key: cursor.key(), value: cursor.value(), headers: cursor.headers() })
+        }
+      if (needless[at]!.size === 0) result.push([partition, batch])
+      else if (records.length > 0) result.push([partition, encodeBatch({ baseOffset: 0, records })])
+      if (slice.isOver) await slice.next()
+    }
+    return result
+  }
+
+  get isDue(): boolean {
+    return this.#asking.clock.monotonic() - this.#savedMs > Math.max(SAVE_MS, this.#hashes.bytes / SAVED_BYTES_PER_MS)
+  }
+
+  /** Saves the set if the topic has grown. All that was `filtered` must have been committed. */
+  async save(): Promise<void> {
+    const { seed, counts, tables } = this.#hashes
+    const { id: topicId, name, location } = this.#topic
+    const ends = (await boundsIn(this.#asking, this.#topic)).map(({ end }) => end)
+    this.#savedMs = this.#asking.clock.monotonic()
+    if (ends.every((end, at) => end === (this.#savedEnds[at] ?? 0))) return
+    const head = JSON.stringify({ topicId, ends, seed, counts, sizes: tables.map(({ byteLength }) => byteLength) })
+    await this.#broker.engine.store
+      .put(rowKeysKey(location), [Buffer.from(`${head}\n`), ...tables.map(({ buffer }) => new Uint8Array(buffer))])
+      .then(
+        () => (this.#savedEnds = ends),
+        (err: unknown) => this.#broker.log.warn({ topic: name, err }, 'the keys of a derived topic could not be saved'),
+      )
+  }
+
+  /** Returns for each batch the offsets of the tombstones whose keys had no row. */
+  async #take(batches: readonly Uint8Array[]): Promise<Set<number>[]> {
+    const [cursor, slice, needless] = [new RecordCursor(), new TimeSlice(this.#asking.clock), batches.map(() => new Set<number>())]
+    for (const [at, batch] of batches.entries()) {
+      for (cursor.reset(batch); cursor.next();) {
+        const { bytes, keyStart, keyEnd, valueStart } = cursor
+        if (keyStart >= 0 && !this.#hashes.set(bytes, keyStart, keyEnd, valueStart >= 0) && valueStart < 0) needless[at]!.add(cursor.offset)
+      }
+      if (slice.isOver) await slice.next()
+    }
+    if (this.#hashes.bytes <= this.#broker.config['sql.memory.bytes'] / 2) return needless
+    throw new StopError(
+      `the keys of its rows need more than half of sql.memory.bytes. Raise that, and run: bayou derive resume ${this.#topic.name}`,
+    )
+  }
+}
+
+function boundsIn(asking: Asking, { name: topic, partitions }: TopicRecord): ReturnType<typeof boundsOf> {
+  return boundsOf(
+    asking,
+    Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
+  )
+}
+
+/** Returns null for the set of another topic, or a damaged one. */
+async function decoded(
+  bytes: Uint8Array,
+  { id }: TopicRecord,
+  slice: TimeSlice,
+): Promise<{ hashes: KeyHashes; ends: Saved['ends'] } | null> {
+  let at = bytes.indexOf(0x0a) + 1
+  const saved = jsonOrUndefined(Buffer.from(bytes.subarray(0, at)).toString()) as Saved | null | undefined
+  if (saved?.topicId !== id || saved.sizes.reduce((sum, size) => sum + size, at) !== bytes.length) return null
+  const tables: Float64Array[] = []
+  for (const size of saved.sizes) {
+    tables.push(new Float64Array(new Uint8Array(bytes.subarray(at, (at += size))).buffer))
+    if (slice.isOver) await slice.next()
+  }
+  return { hashes: new KeyHashes(saved.seed, tables, saved.counts), ends: saved.ends }
+}

@@ -1,0 +1,176 @@
+/** A derived topic has only what its query selects, and never goes on with a gap. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { KeyHashes } from '../../src/derive/key-hashes.ts'
+import { RowKeys } from '../../src/derive/row-keys.ts'
+import { changeDerivation } from '../../src/http/api/derived/changes.ts'
+import { rowKeysKey } from '../../storage/paths.ts'
+import { eventually } from '../support/broker.ts'
+import { apiOf, caughtUp, clusterOf, create, derivedValues, send, statusWhen, stopped } from './support.ts'
+
+test('a set of hashes agrees with a set of keys, in about 16 bytes a key', () => {
+  const [hashes, keys] = [new KeyHashes(7), new Set<number>()]
+  for (let turn = 0; turn < 200_000; turn++) {
+    const [number, isMember] = [(turn * 7919) % 60_001, turn % 3 > 0]
+    const key = Buffer.from(`user-${number}`)
+    if (hashes.set(key, 0, key.length, isMember) !== keys.has(number)) assert.fail(`turn ${turn}`)
+    keys[isMember ? 'add' : 'delete'](number)
+  }
+  assert.ok(hashes.bytes < 24 * keys.size)
+})
+
+test('strict derived topics', async t => {
+  const { brokers, store } = await clusterOf(t, 1)
+  const [broker, api] = [brokers[0]!, apiOf(brokers[0]!)]
+  const derive = (name: string, sql: string, more = {}) => api.call('POST /derived-topics', { name, sql, ...more })
+  const tried = (sql: string, more = {}) => api.call('POST /derived-topic-trials', { sql, ...more })
+  const resume = (topic: string, more = {}) => api.call('POST /derived-topics/:topic/resume', { topic, ...more })
+  const restart = (topic: string) => api.call('POST /derived-topics/:topic/pause', { topic }).then(() => resume(topic))
+  const stored = (name: string) => broker.services.topics.byName(name)!
+  const compacted = (name: string) => api.call('POST /topics', { name, partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+  const recordsOf = async (topic: string) => {
+    await caughtUp(api, topic)
+    return (await api.call('GET /topics/:topic/records', { topic, from: 'earliest' })).records
+  }
+  const pairsOf = async (topic: string) => (await recordsOf(topic)).map(({ key, value }) => `${key as string} ${value as string}`)
+
+  await t.test('key and headers reach only a bare star, and a query that selects them', async () => {
+    await api.call('POST /topics', { name: 'users', partitions: 1 })
+    await send(api, 'users', [{ id: 1, tags: { a: 1 }, file: { key: 'k', size: 1 } }], { key: 'ada', headers: [{ key: 'ip', value: '1' }] })
+    for (const [at, [items, key, headers]] of [
+      ['*', 'ada', 'ip'],
+      ['key, id', 'ada', ''],
+      ['key, headers, id + 1 AS n', 'ada', 'ip'],
+      ['id, NULL AS key', null, ''],
+    ].entries()) {
+      await derive(`view${at}`, `SELECT ${items} FROM users`)
+      const [record] = await recordsOf(`view${at}`)
+      assert.deepEqual(
+        [record.key, record.headers.flatMap(one => (one.key === 'bayou.origin' ? [] : one.key)).join()],
+        [key, headers],
+        items,
+      )
+    }
+    await assert.rejects(tried('SELECT file.* FROM users'), /nested field that would become the key/)
+    // A key that comes later does not reach a query which was set without one.
+    await create(api, 'clicks', [{ id: 1 }])
+    await derive('ids', 'SELECT id FROM clicks')
+    await send(api, 'clicks', [{ id: 2 }], { key: 'ada' })
+    assert.deepEqual(await pairsOf('ids'), ['null {"id":1}', 'null {"id":2}'])
+  })
+
+  await t.test('a query over keys that names none is refused, with both forms', async () => {
+    await compacted('named')
+    await send(api, 'named', [{ id: 1, key: 'field' }], { key: 'ada' })
+    for (const sql of [
+      'SELECT * EXCLUDE (tags, file) FROM users',
+      'WITH one AS (SELECT * FROM users WHERE id = 1) SELECT id FROM one UNION ALL SELECT id FROM users',
+      'SELECT e.type FROM users, json_each(tags) e',
+      'SELECT n.id FROM named n WHERE id > 0',
+    ]) {
+      const { suggestions } = await tried(sql).then(
+        () => assert.fail(sql),
+        error => error,
+      )
+      const keys = []
+      for (const form of suggestions) keys.push((await tried(form.sql)).records[0].key)
+      assert.deepEqual(keys, ['ada', null], sql)
+    }
+  })
+
+  await t.test('only a key with a row gets a tombstone, also after a restart, and after its row has expired', async inner => {
+    inner.mock.getter(RowKeys.prototype, 'isDue', () => true)
+    await compacted('accounts')
+    const set = (key: string, ...values: unknown[]) => send(api, 'accounts', values, { key })
+    for (const key of ['ada', 'bob']) await set(key, { tenant: 'a' })
+    await set('eve', { tenant: 'e' }, null)
+    await derive('own', "SELECT * FROM accounts WHERE tenant IS DISTINCT FROM 'e'", { configs: { 'cleanup.policy': 'delete' } })
+    assert.equal(JSON.parse(stored('own').derivation.plan).v, 5)
+    await set('ada', { tenant: 'e' }, { tenant: 'e' })
+    assert.deepEqual(await pairsOf('own'), ['ada {"tenant":"a"}', 'bob {"tenant":"a"}', 'ada null'])
+    const { offset } = (await recordsOf('own')).at(-1)
+    const savedEnd = async () =>
+      Number(/"ends":\[(\d+)/.exec(Buffer.from((await store.get(rowKeysKey('topics/own'))) ?? []).toString())?.[1])
+    await eventually('the saved keys', () => set('eve', null).then(async () => (await savedEnd()) > offset))
+    inner.mock.restoreAll()
+    await set('cy', { tenant: 'a' })
+    await caughtUp(api, 'own')
+    await api.call('DELETE /topics/:topic/records', { topic: 'own', before: offset + 1 })
+    await restart('own')
+    for (const key of ['ada', 'bob', 'cy', 'eve']) await set(key, null)
+    assert.deepEqual(await pairsOf('own'), ['cy {"tenant":"a"}', 'bob null', 'cy null'])
+    assert.equal(JSON.parse(stored('own').derivation.plan).droppedDeletes, undefined)
+
+    await store.delete([rowKeysKey('topics/own')])
+    await restart('own')
+    await eventually('the note of lost keys', async () => JSON.parse(stored('own').derivation.plan).droppedDeletes)
+  })
+
+  await t.test('a union passes tombstones on, and other ways of dropping deletes need asEvents', async () => {
+    for (const name of ['north', 'south']) await compacted(name)
+    await send(api, 'north', [{ open: true }, null], { key: 'ada' })
+    await send(api, 'south', [{ open: false }], { key: 'eve' })
+    await derive('both', 'SELECT * FROM north WHERE open UNION ALL SELECT * FROM south WHERE open')
+    assert.deepEqual(await pairsOf('both'), ['ada {"open":true}', 'ada null'])
+    await create(api, 'db', [{ op: 'c', source: { connector: 'postgresql' }, before: null, after: { id: 1 } }])
+    for (const sql of [
+      'SELECT key, op, after.* FROM db',
+      "SELECT * FROM db WHERE op = 'c'",
+      'SELECT open AS key, open FROM north',
+      'SELECT * FROM north WHERE value IS NULL',
+    ]) {
+      await assert.rejects(tried(sql), { code: 'DROPS_DELETES' }, sql)
+      await tried(sql, { asEvents: true })
+    }
+    for (const sql of ['SELECT key, op, source, after FROM db WHERE after.id > 0', 'SELECT md5(key) AS key, open FROM north'])
+      await tried(sql)
+    await derive('log', 'SELECT * FROM north WHERE open', { asEvents: true })
+    assert.deepEqual(await pairsOf('log'), ['ada {"open":true}'])
+    const current = await api.call('POST /sql', { sql: 'FROM current.log', allowIncomplete: true })
+    assert.match(current.warnings.join(), /may keep deleted keys/)
+  })
+
+  await t.test('a failed record stops the topic, and resume can skip it alone, which deletes its key', async () => {
+    await compacted('stock')
+    await send(api, 'stock', [{ n: '1' }, { n: 'x' }, { n: '3' }, { n: 'y' }], { key: 'nut' })
+    await derive('counts', 'SELECT key, n::BIGINT AS n FROM stock')
+    await stopped(api, 'counts', /offset 1 .* --skip-failed/)
+    await resume('counts', { skipFailed: true })
+    await statusWhen(api, 'counts', ({ failedRecord }) => failedRecord?.offset === 3)
+    await resume('counts', { skipFailed: true })
+    assert.deepEqual(await derivedValues(broker, 'counts'), ['{"n":1}', null, '{"n":3}', null])
+    assert.equal((await caughtUp(api, 'counts')).failed, 2)
+    await assert.rejects(resume('counts', { skipFailed: true }), { code: 'NO_FAILED_RECORD' })
+    const twice = await tried('SELECT key, n, i FROM stock, range(2) r(i)', { configs: { 'cleanup.policy': 'compact' } })
+    assert.equal(twice.failures[0].kind, 'key')
+  })
+
+  await t.test('alter breaks a descendant only with force, and stops it', async () => {
+    await create(api, 'orders', [{ id: 1, amount: 5 }])
+    await derive('clean', 'SELECT id, amount FROM orders')
+    await derive('costly', 'SELECT id FROM clean WHERE amount > 1')
+    const alter = (topic: string, sql: string, more = {}) => api.call('PATCH /derived-topics/:topic', { topic, sql, ...more })
+    await assert.rejects(alter('clean', 'SELECT id FROM orders'), { code: 'BREAKS_DESCENDANTS', message: /^costly reads amount/ })
+    await caughtUp(api, 'costly')
+    await alter('clean', 'SELECT id FROM orders', { force: true })
+    await stopped(api, 'costly', /dropped from clean/)
+    assert.equal((await alter('costly', 'SELECT id FROM clean')).state, 'running')
+  })
+
+  await t.test('a query of an earlier release keeps its keys, unless it tries to hide them', async () => {
+    for (const [name, sql] of Object.entries({
+      kept: 'SELECT id FROM users',
+      masked: 'SELECT id FROM (SELECT id, NULL AS key FROM users)',
+    })) {
+      await derive(name, 'SELECT key, headers, id FROM users', { from: 'latest' })
+      await changeDerivation(broker.services, stored(name), current => ({
+        ...current,
+        sql,
+        plan: JSON.stringify({ ...JSON.parse(current.plan), rules: undefined, columns: [{ name: 'id', type: 'BIGINT' }] }),
+      }))
+    }
+    await send(api, 'users', [{ id: 2 }], { key: 'bob' })
+    assert.deepEqual(await pairsOf('kept'), ['bob {"id":2}'])
+    await stopped(api, 'masked', /tries to hide the key/)
+  })
+})
