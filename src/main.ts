@@ -1,9 +1,7 @@
 /** The entry point of the program. `bin/bayou.js` runs this file on the Node version that it needs. */
 import { runCli } from './cli/program.ts'
 import { printableLines } from './config/printable.ts'
-import { tuneHeap } from './runtime/heap-flags.ts'
 import { withOwnImportsResolved } from './runtime/own-imports.ts'
-import { restartIfSmall } from './runtime/small-allocator.ts'
 
 /** A reader may close the pipe early, as in `bayou serve --help-all | head`. The callback of a write runs before the error is emitted. */
 function ignoreClosedPipe(error?: NodeJS.ErrnoException | null): void {
@@ -15,11 +13,13 @@ process.exitCode = await runCli(process.argv.slice(2), {
   out: text => process.stdout.write(printableLines(text), ignoreClosedPipe),
   error: text => process.stderr.write(printableLines(text)),
   async serve(loaded) {
+    const { restartIfSmall } = await import('./runtime/small-allocator.ts')
     restartIfSmall(loaded.config.processes)
     if (loaded.config.processes > 1) {
       const { serveProcesses } = await import('./cli/processes.ts')
       return await serveProcesses(loaded.config)
     }
+    const { tuneHeap } = await import('./runtime/heap-flags.ts')
     tuneHeap()
     // Loaded on demand: `bayou config` and `--help` need none of it.
     const { serve } = await withOwnImportsResolved(() => import('./cli/serve.ts'))

@@ -5,6 +5,9 @@
 import { defineApi, type RequestOf, type ResponseOf } from '../schema/api.ts'
 import { array, boolean, int16, int32, int8, nullableArray, nullableString, string, struct } from '../schema/field.ts'
 
+/** The values of the field `configSource`. */
+export const configSource = { topic: 1, staticBroker: 4, default: 5, logger: 6 } as const
+
 export const DescribeConfigs = defineApi({
   key: 32,
   name: 'DescribeConfigs',

@@ -3,9 +3,9 @@
 // which are read-only. Groups and client-metrics subscriptions have their own configs or the defaults, broker loggers their levels. A
 // resource that is named twice is described once. The response has a maximum size; resources beyond it get INVALID_REQUEST.
 import { KafkaError } from '../../protocol/errors.ts'
-import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
+import { DescribeConfigs, configSource } from '../../protocol/messages/32-describe-configs.ts'
 import type { DescribeConfigsRequest, DescribeConfigsResponse } from '../../protocol/messages/32-describe-configs.ts'
-import { configSource, describeBrokerConfigs, describeTopicConfigs } from '../topics/describe-configs.ts'
+import { describeBrokerConfigs, describeTopicConfigs } from '../topics/describe-configs.ts'
 import type { DescribedConfig } from '../topics/describe-configs.ts'
 import { formatAddress } from '../config/setting.ts'
 import type { Address } from '../config/setting.ts'

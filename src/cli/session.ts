@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { mechanisms } from '../client/sasl.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
+import { withOwnImportsResolved } from '../runtime/own-imports.ts'
 import { addAlias } from './arguments.ts'
 import type { Client } from './client/client.ts'
 import { targetOf } from './client/target.ts'
@@ -74,7 +75,7 @@ export async function inSession(
   const terminal = new Terminal(streams, environment)
   const json = options.json === true
   const run = async (): Promise<number | void> => {
-    const { clientOf } = await import('./client/client.ts')
+    const { clientOf } = await withOwnImportsResolved(() => import('./client/client.ts'))
     const target = await targetOf(options, environment, user => askPassword(terminal, user))
     const connect = (): Client => clientOf(target)
     using api = connect()

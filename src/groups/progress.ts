@@ -1,8 +1,7 @@
 /** How far a group has got in each topic that it reads, for its lag. */
-import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import type { TopicId } from '../../storage/types.ts'
 import type { Beginnings } from './beginnings.ts'
-import { CONSUMER_PROTOCOL_TYPE, decodeAssignment } from './classic/consumer-protocol.ts'
+import { CONSUMER_PROTOCOL_TYPE, assignedIn } from './classic/consumer-protocol.ts'
 import { subscribedTopicsOf } from './classic/subscription.ts'
 import { subscribesTo } from './consumer/consumer-group.ts'
 import { heldPartitions } from './consumer/reconcile.ts'
@@ -77,17 +76,4 @@ function* assignments({ group, consumer, managed }: GroupEntry, topics: TopicInd
   for (const { position } of consumer?.members.values() ?? [])
     for (const [id, partitions] of heldPartitions(position)) yield { topic: topics.byId(id)?.name ?? '', partitions }
   if (group.protocolType === CONSUMER_PROTOCOL_TYPE) for (const { assignment } of group.members.values()) yield* assignedIn(assignment)
-}
-
-/**
- * Decodes an assignment, or returns none. The bytes come from a client: they are empty during a rebalance, and need not follow the consumer
- * protocol.
- */
-export function assignedIn(bytes: Uint8Array): readonly AssignedPartitions[] {
-  try {
-    return decodeAssignment(bytes).assignedPartitions
-  } catch (error) {
-    if (error instanceof ProtocolError) return []
-    throw error
-  }
 }

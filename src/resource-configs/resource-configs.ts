@@ -2,6 +2,7 @@
  * The configs of groups (KIP-848) and of subscriptions to metrics of clients (KIP-714). The journal holds them. A resource of these kinds
  * exists as long as it has a config of its own.
  */
+import { configSource } from '../../protocol/messages/32-describe-configs.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Clock } from '../../storage/env.ts'
 import type { ResourceKind } from '../../storage/journal/entries.ts'
@@ -12,7 +13,7 @@ import type { JournalState, ResourceRecord } from '../../storage/journal/state.t
 import type { Config } from '../config/settings.ts'
 import type { Owner } from '../quotas/shares.ts'
 import { appendChange, givenUp } from '../metadata/change.ts'
-import { configSource, settingValues } from '../topics/describe-configs.ts'
+import { settingValues } from '../topics/describe-configs.ts'
 import type { DescribedConfig, Origins } from '../topics/describe-configs.ts'
 import { errorText } from '../../protocol/error-text.ts'
 import { admitsGrowth, configsGrowthProblem, ownerAfter } from '../metadata/metadata-limits.ts'

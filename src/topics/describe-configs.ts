@@ -1,4 +1,5 @@
 /** The configs of topics and of this broker for DescribeConfigs and CreateTopics, with their sources and synonyms. */
+import { configSource } from '../../protocol/messages/32-describe-configs.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { firstDefaults } from '../../storage/journal/first-defaults.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
@@ -6,9 +7,6 @@ import { settingNames, settingOf } from '../config/settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import { configType, defaultTopicConfig, topicConfigs } from './topic-configs.ts'
 import type { TopicConfigDefinition } from './topic-configs.ts'
-
-/** ConfigSource of the protocol. */
-export const configSource = { topic: 1, staticBroker: 4, default: 5, logger: 6 } as const
 
 /** The origins of the broker settings. A setting without an entry has its default. */
 export type Origins = Readonly<Partial<Record<SettingName, string>>>

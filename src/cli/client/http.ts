@@ -1,7 +1,5 @@
 /** Sends requests to the HTTP port, with the signature of `fetch`. The global `fetch` accepts neither a CA nor a client certificate. */
-import { Agent as PlainAgent, request as plainRequest } from 'node:http'
 import type { IncomingMessage } from 'node:http'
-import { Agent as SecureAgent, request as secureRequest } from 'node:https'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import type { HttpTarget } from './target.ts'
 import { ANSWER_MS, QUERY_MS, unreachable } from './unreachable.ts'
@@ -14,9 +12,10 @@ const RUNS_QUERIES = /^\/api\/v1\/(sql$|sql\/export$|declarations$|derived-topic
 
 /** Returns a `fetch` for the target. Network and authentication failures become ApiErrors, also while the body is read. */
 export function fetchOf({ url: root, authorization, tls }: HttpTarget): Fetch {
+  // An import of these modules would also load Node's WebSocket client.
+  const http = tls === null ? process.getBuiltinModule('node:http') : process.getBuiltinModule('node:https')
   // The global agent would share connections between different certificates.
-  const pooling = { keepAlive: true, timeout: IDLE_MS }
-  const agent = tls === null ? new PlainAgent(pooling) : new SecureAgent({ ...pooling, secureContext: tls })
+  const agent = new http.Agent({ keepAlive: true, timeout: IDLE_MS, ...(tls !== null && { secureContext: tls }) })
   return (url, { method = 'GET', headers, body, signal } = {}) =>
     new Promise((resolve, reject) => {
       const failure = (error: Error): Error => (signal?.aborted === true ? error : unreachable('http', root, error))
@@ -27,7 +26,7 @@ export function fetchOf({ url: root, authorization, tls }: HttpTarget): Fetch {
         ...(signal && { signal }),
         agent,
       }
-      const request = (tls === null ? plainRequest : secureRequest)(url, options, response => {
+      const request = http.request(url, options, response => {
         const { statusCode: status = 0 } = response
         // A stream of events may be silent for long.
         if (response.headers['content-type']?.startsWith('text/event-stream') === true) request.setTimeout(0)

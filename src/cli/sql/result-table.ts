@@ -1,10 +1,9 @@
 /** The result of a query as a table that fits the terminal. */
-import cliTruncate from 'cli-truncate'
-import stringWidth from 'string-width'
 import { isNumberType, valueText } from '../../http/api/contract/sql-text.ts'
 import type { SqlResult } from '../../http/api/contract/sql.ts'
 import { withoutControls } from '../../config/printable.ts'
-import type { Cell, Style, Terminal } from '../terminal/terminal.ts'
+import type { Style, Terminal } from '../terminal/terminal.ts'
+import { truncated, widthOf } from '../terminal/text-width.ts'
 
 const GAP = '  '
 /** Columns of text are not made narrower than this, even if the lines then wrap. */
@@ -17,17 +16,16 @@ export function printResult(terminal: Terminal, { columns, rows }: SqlResult): b
   const isNumeric = columns.map(({ type }) => isNumberType(type))
   const values = [columns.map(({ name }) => name), ...rows]
   const texts = values.map(row => row.map(textOf))
-  const needed = columns.map((_, at) => texts.reduce((most, row) => Math.max(most, stringWidth(row[at]!)), 0))
+  const needed = columns.map((_, at) => texts.reduce((most, row) => Math.max(most, widthOf(row[at]!)), 0))
   const widths = fitted(needed, isNumeric, (terminal.streams.stdout.columns || 80) - GAP.length * (columns.length - 1))
-  const cellOf = (value: unknown, whole: string, at: number, style: Style | null): Cell[] => {
-    const text = cliTruncate(whole, widths[at]!)
-    const space = ' '.repeat(widths[at]! - stringWidth(text))
-    const cell: Cell = value === null ? { text, style: 'dim' } : style === null ? text : { text, style }
-    const gap = at === 0 ? '' : GAP
-    return isNumeric[at] === true ? [gap, space, cell] : [gap, cell, at === columns.length - 1 ? '' : space]
+  const cellOf = (value: unknown, whole: string, at: number, style: Style | null): string => {
+    const text = truncated(whole, widths[at]!)
+    const space = ' '.repeat(widths[at]! - widthOf(text))
+    const cell = terminal.styled(value === null ? { text, style: 'dim' } : style === null ? text : { text, style })
+    return isNumeric[at] === true ? space + cell : cell + (at === columns.length - 1 ? '' : space)
   }
-  for (const [line, row] of texts.entries())
-    terminal.line(...row.flatMap((text, at) => cellOf(values[line]![at], text, at, line === 0 ? 'bold' : null)))
+  const lines = texts.map((row, line) => row.map((text, at) => cellOf(values[line]![at], text, at, line === 0 ? 'bold' : null)).join(GAP))
+  void terminal.write(`${lines.join('\n')}\n`)
   return widths.some((width, at) => width < needed[at]!)
 }
 

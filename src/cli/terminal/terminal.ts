@@ -3,13 +3,13 @@ import { fstatSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { styleText } from 'node:util'
-import stringWidth from 'string-width'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import { withoutControls } from '../../config/printable.ts'
 import { decodeText } from '../../config/text-file.ts'
 import type { Environment } from '../client/contexts.ts'
 import { usageError } from '../failure.ts'
 import { linesOf } from '../lines.ts'
+import { widthOf } from './text-width.ts'
 
 interface Device {
   readonly isTTY?: boolean
@@ -99,11 +99,11 @@ export class Terminal {
     const header = titles === null ? [] : [titles.map((text): Cell => ({ text, style: 'bold' }))]
     const texts = [...header, ...rows].map(row => row.map(cell => this.styled(cell)))
     const widths = (texts[0] ?? []).map((_, at) =>
-      texts.reduce((most, row) => Math.max(most, Math.min(COLUMN_WIDTH_MAX, stringWidth(row[at]!))), 0),
+      texts.reduce((most, row) => Math.max(most, Math.min(COLUMN_WIDTH_MAX, widthOf(row[at]!))), 0),
     )
     const isNumeric = widths.map((_, at) => titles !== null && at > 0 && rows.some(row => typeof row[at] === 'number'))
     const padded = (text: string, at: number): string => {
-      const space = ' '.repeat(Math.max(0, widths[at]! - stringWidth(text)))
+      const space = ' '.repeat(Math.max(0, widths[at]! - widthOf(text)))
       return isNumeric[at] === true ? space + text : text + space
     }
     void this.write(texts.map(row => `${row.map(padded).join('  ').trimEnd()}\n`).join(''))

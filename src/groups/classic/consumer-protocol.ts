@@ -79,3 +79,16 @@ function decoder<F extends AnyField>(field: F): (value: Uint8Array) => OutOf<F> 
     return decoders[Math.min(version, VERSION_MAX)]!(reader) as OutOf<F>
   }
 }
+
+/**
+ * Decodes an assignment, or returns none. The bytes come from a client: they are empty during a rebalance, and need not follow the consumer
+ * protocol.
+ */
+export function assignedIn(bytes: Uint8Array): ReturnType<typeof decodeAssignment>['assignedPartitions'] {
+  try {
+    return decodeAssignment(bytes).assignedPartitions
+  } catch (error) {
+    if (error instanceof ProtocolError) return []
+    throw error
+  }
+}

@@ -1,12 +1,11 @@
 /** Operations on topics and their configs, and the list of brokers. */
-import { DescribeConfigs } from '../../../../protocol/messages/32-describe-configs.ts'
+import { DescribeConfigs, configSource } from '../../../../protocol/messages/32-describe-configs.ts'
 import { CreateTopics } from '../../../../protocol/messages/19-create-topics.ts'
 import { DeleteTopics } from '../../../../protocol/messages/20-delete-topics.ts'
 import { DeleteRecords } from '../../../../protocol/messages/21-delete-records.ts'
 import { CreatePartitions } from '../../../../protocol/messages/37-create-partitions.ts'
 import { IncrementalAlterConfigs } from '../../../../protocol/messages/44-incremental-alter-configs.ts'
 import { TIMEOUT_MS, ask, check, inChunks } from '../../../calls/calls.ts'
-import { configSource } from '../../../topics/describe-configs.ts'
 import type { Checked, Output } from '../contract/routes.ts'
 import type { ConfigEntry, topicRoutes } from '../contract/topics.ts'
 import { compareText, invalid } from './calls.ts'
