@@ -76,9 +76,9 @@ export class Job {
   /**
    * Returns the quoted name of a view of the rows of a table. The view has two extra columns: `__delta_bayou_file` (`fileColumn`) is an
    * index into `table.files`, and `__delta_bayou_row` (`rowColumn`) the position in that file. Nothing is read until a `select` needs it.
-   * With `isTyped`, columns have the SQL types that their metadata states. Throws DeltaError.
+   * With `isTyped`, columns have the SQL types that their metadata states. With `hasMessages`, there is also `messageColumn`. Throws DeltaError.
    */
-  async mount(table: Table, { isTyped = false } = {}): Promise<string> {
+  async mount(table: Table, { isTyped = false, hasMessages = false } = {}): Promise<string> {
     const { folder, signal } = this
     const { fields, partitionColumns } = table
     const columns = isTyped ? { fields: fields.map(typedField), storedFields: fields } : { fields }
@@ -89,7 +89,7 @@ export class Job {
       return mountedFileOf(file, table)
     }
     const filesFrom = (at: number): MountedFile[] => table.files.slice(at, at + STEP_ITEMS).map(mountedFile)
-    await this.unlessEnded(this.#parts.child.call('mount', { id, ...columns, partitionColumns, fixedColumns, files: filesFrom(0) }))
+    await this.unlessEnded(this.#parts.child.call('mount', { id, ...columns, partitionColumns, fixedColumns, hasMessages, files: filesFrom(0) }))
     for (let at = STEP_ITEMS; at < table.files.length; at += STEP_ITEMS)
       await this.unlessEnded(this.#parts.child.call('addFiles', filesFrom(at)))
     return identifier(id)

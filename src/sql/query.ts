@@ -12,6 +12,7 @@ import { resultPath } from './calls.ts'
 import type { Column, Inspection, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
+import { hasTypedRows, withMessages, withMessagesOfKeys } from './fields/messages.ts'
 import { withMessageFields } from './fields/message-fields.ts'
 import type { WarningCode } from './fields/message-fields.ts'
 import { topicViewOf } from './fields/topic-view.ts'
@@ -116,7 +117,7 @@ async function answer(
   { sql, sinceMs, limit, file, keepsFirstValues = false }: Query,
   { inspection, names, sources, topics }: Opened,
 ): Promise<Answer> {
-  for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true })
+  for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true, hasMessages: hasTypedRows(source) })
   const warnings: string[] = []
   const lacks: string[] = []
   const suggestions: Suggestion[] = []
@@ -138,15 +139,17 @@ async function answer(
       lacks.push(`"since" does not apply to ${name.path.join('.')}: all its rows count. Leave it out, and filter with WHERE.`)
     const source = { topic, fields: table.fields, metadata: table.state?.metadata ?? null }
     const covered = isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows
-    const selectFrom = (relation: string): string => view.select(source, relation)
+    const isTyped = hasTypedRows({ topic, table })
+    const selectFrom = (relation: string): string => view.select(source, isTyped ? withMessages(relation) : relation)
     const select = maintained?.select ?? selectFrom(covered)
     const path = keepsName(name, names) ? name.path : [`bayou view ${index}`]
     for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
-    definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${select}`)
     if (path !== name.path) renames.push(...name.references.map(reference => ({ reference, to: pathText(path) })))
     await job.pauseFor(table)
     const seen = topicViewOf(name, { name: pathText(path), select, selectFrom, rows: covered, table }, formats, inspection)
-    views.push(maintained === null ? seen : ofMaintainedRows(seen, maintained))
+    const shown = maintained === null ? seen : ofMaintainedRows(seen, maintained)
+    views.push(maintained !== null && isTyped && view.narrow === undefined ? await withMessagesOfKeys(job, shown, all, lacks) : shown)
+    definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${views.at(-1)!.select}`)
   }
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))
 

@@ -83,6 +83,8 @@ export function lackedColumns(fields: readonly DeltaField[], { facts: { shape },
   const had = new Set(['partition', 'offset', 'timestamp'])
   if (shape === 'envelopes' || shape === 'documents') had.add('after').add('payload')
   else for (const { name } of columns) had.add(folded(name))
+  // A row has no template, so its message cannot be printed.
+  had.delete('value')
   const inPayload = fields.flatMap(({ name, type }) => (name === 'payload' && type.kind === 'struct' ? type.fields : []))
   const named = had.has('after') ? [...fields, ...inPayload] : fields
   return named.flatMap(({ name }) => (had.has(folded(name)) ? [] : [name]))

@@ -8,11 +8,12 @@ export const duckdb = require('@duckdb/node-api') as typeof DuckDb
 
 type Vector = object
 
-/** The functions of DuckDB's C API that read a vector in place. */
+/** The functions of DuckDB's C API that read and write a vector in place. */
 interface Bindings {
   data_chunk_get_vector(chunk: DuckDb.DuckDBDataChunk['chunk'], column: number): Vector
   vector_get_data(vector: Vector, bytes: number): Uint8Array
   vector_get_validity(vector: Vector, bytes: number): Uint8Array | null
+  vector_assign_string_element_len(vector: Vector, row: number, bytes: Uint8Array): void
   /** Returns the memory that the pointer at `offset` points to. */
   get_data_from_pointer(buffer: ArrayBuffer, offset: number, bytes: number): Uint8Array
 }

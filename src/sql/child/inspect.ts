@@ -3,6 +3,7 @@
  * with USING, or after any error.
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
+import { printedMessage } from '../calls.ts'
 import type { Inspection, TableReference } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import { folded } from '../sql-text.ts'
@@ -41,8 +42,8 @@ const TABLE_FUNCTIONS = new Set([
   'duckdb_types',
   'pg_timezone_names',
 ])
-/** These would reveal values that views hide: the first plans a text as SQL, and the second returns bounds that include deleted rows. */
-const REFUSED_FUNCTIONS = new Set(['json_serialize_plan', 'stats'])
+/** These would reveal values that views hide: the first plans a text as SQL, and the others also see deleted rows. */
+const REFUSED_FUNCTIONS = new Set(['json_serialize_plan', 'stats', printedMessage])
 const FUNCTION_SCHEMAS = new Set(['system', 'main', 'pg_catalog'])
 const BYTES = ['key', 'value']
 const ONLY_QUERIES = 'SELECT, WITH, FROM, VALUES, DESCRIBE, SUMMARIZE, PIVOT, UNPIVOT and EXPLAIN are possible.'

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/json-text.ts'
-import { dataPath, fileColumn, isPartitionColumn, rowColumn, vectorPath } from '../calls.ts'
+import { dataPath, fileColumn, isPartitionColumn, messageColumn, printedMessage, rowColumn, vectorPath } from '../calls.ts'
 import type { MountedTable } from '../calls.ts'
 import { identifier, literal, typeText } from '../sql-text.ts'
 import { typedValue } from '../sql-types.ts'
@@ -24,6 +24,8 @@ const positions = [fileColumn, rowColumn].map((name): DeltaField => ({
   type: { kind: 'primitive', name: 'long' },
 }))
 
+const message: DeltaField = { name: messageColumn, physicalName: messageColumn, type: { kind: 'primitive', name: 'binary' } }
+
 export interface Source {
   readonly table: MountedTable
   readonly local: LocalFiles
@@ -35,8 +37,12 @@ export function unreadColumnOf({ id }: MountedTable): string {
   return `the statement reads a column of ${id} that its plan does not name`
 }
 
-export function columnsOf({ fields }: MountedTable): DeltaField[] {
-  return [...fields, ...positions]
+export function columnsOf({ fields, hasMessages }: MountedTable): DeltaField[] {
+  return [...fields, ...positions, ...(hasMessages === true ? [message] : [])]
+}
+
+export function readsMessages({ paths }: Pick<Need, 'paths'>): boolean {
+  return paths.some(([column]) => column === message)
 }
 
 /** The name of the stand-in: an empty table with the columns of the view, over which statements are planned. */
@@ -110,6 +116,10 @@ async function rowsOfFiles(table: MountedTable, paths: string, needed: ReadonlyS
     if (!needed.has(field)) return `error(${literal(unreadColumnOf(table))})::${typeText(type)}`
     if (name === fileColumn) return await byFile('file', 'BIGINT', ({ file }) => String(file))
     if (name === rowColumn) return `${await byFile('row', 'BIGINT', ({ groups }) => String(groups[0]!.firstRow))} + file_row_number`
+    if (name === messageColumn) {
+      const stored = `c${table.fields.findIndex(other => other.name === 'value')}`
+      return `coalesce(${stored}, ${printedMessage}(${literal(table.id)}, file_index::INTEGER, file_row_number::INTEGER))`
+    }
     // Source: Delta PROTOCOL, "Partition Value Serialization". An empty text is null.
     if (isPartitionColumn(table, field))
       return await byFile(`c${index}`, typeText(type), ({ file }) => files[file]!.partitionValues?.[physicalName] || null)

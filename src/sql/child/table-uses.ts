@@ -188,9 +188,6 @@ class Walk {
     const isText = node['class'] !== 'CAST' || /^(VARCHAR|TEXT|STRING|JSON)$/i.test(typeOf(node))
     for (const { use, path } of bytes === undefined || !isText ? [] : operandsOf(bytes, scope))
       if (path.length === 1) use.decoded.push(path[0]!)
-    const tested = /^OPERATOR_IS(_NOT)?_NULL$/.test(String(node['type'])) ? children(node, 'children').filter(isPath) : []
-    for (const { use, path } of tested.flatMap(operand => operandsOf(operand, scope)))
-      if (folded(path.join()) === 'value') use.testsValue = true
     for (const [name, inner] of Object.entries(node)) {
       if (name !== 'subquery') this.#expression(inner, scope)
       else if (node['subquery_type'] === 'EXISTS') this.query(child(inner as Node, 'node'), scope)

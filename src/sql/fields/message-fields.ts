@@ -17,7 +17,7 @@ import type { Column, NamedColumn } from './columns.ts'
 import { limitHints } from './fields-beyond-limit.ts'
 import { unionPairs } from './former-unions.ts'
 import type { ColumnPair } from './former-unions.ts'
-import { columnNameHints, escapeWarnings, hiddenFieldWarnings, recordWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
+import { columnNameHints, escapeWarnings, hiddenFieldWarnings, keyWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
 import { hasFirstValues, parsedValueWarnings, withLastValues } from './repeated-fields.ts'
 import { changeWarnings, changesOf, groupsOf } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
@@ -164,7 +164,7 @@ async function checked(parts: FieldParts, view: TopicView, added: AddedFields | 
     ),
     ...spellingWarnings(view, named),
     ...untypedWarnings(view),
-    ...(view.hasRecords ? await recordWarnings(job, view) : []),
+    ...(view.hasRecords ? await keyWarnings(job, view) : []),
   ])
   if (named.length === 0) return warnings
 

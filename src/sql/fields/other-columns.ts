@@ -1,6 +1,5 @@
 /** Warns if the values of a field are in another column than the one that a statement names. */
 import { columnName, fieldName, keyColumn } from '../../../storage/values/value-fields.ts'
-import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { doubtfulNames, isKeyStruct, messageColumns, pathText, startsWith, twinsOf, valuesIn, withDescendants } from './columns.ts'
@@ -111,42 +110,20 @@ export function hiddenFieldWarnings(view: TopicView, columns: readonly string[])
     })
 }
 
-/**
- * Warns of two surprising NULLs: `value` is NULL if the typed columns have the message, and `keyFields` is NULL if the key was written
- * before the key format was set.
- */
-export async function recordWarnings(job: Job, view: TopicView): Promise<string[]> {
-  const { topic, uses, table, rows, filter } = view
-  const count = async (condition: string): Promise<number> =>
-    (await job.select(`SELECT count(*) FROM ${rows} WHERE ${filter} AND ${condition}`, 1, 'covered')).rows[0]![0] as number
-  const warnings: string[] = []
-  const hasTemplates = table.fields.some(({ name }) => name === templateColumn)
-  const isTyped = `${identifier(templateColumn)} IS NOT NULL`
-  if (hasTemplates && uses.some(({ testsValue }) => testsValue)) {
-    // Unlike `count`, this checks all rows, not only the row groups that the user's statement has covered: the statistics of `value` let
-    // that statement skip the very rows that its test drops.
-    if ((await job.select(`SELECT 1 FROM ${rows} WHERE ${filter} AND ${isTyped} LIMIT 1`, 1)).rows.length > 0)
-      warnings.push(
-        `"value" is NULL in the rows of ${topic} whose columns have the whole message. To tell tombstones from messages, test a field that each message has.`,
-      )
-  } else if (hasTemplates && uses.some(({ decoded }) => decoded.map(folded).includes('value'))) {
-    const typed = await count(isTyped)
-    if (typed > 0)
-      warnings.push(`"value" is NULL in ${rowsText(typed)} of ${topic}, whose columns have the whole message. Name the columns.`)
-  }
-  if (uses.some(({ paths }) => paths.some(([name]) => folded(name!) === folded(keyColumn))) && table.fields.some(isKeyStruct)) {
-    const untyped = await count(`"key" IS NOT NULL AND ${identifier(keyColumn)} IS NULL`)
-    if (untyped > 0)
-      warnings.push(
-        `${identifier(keyColumn)} is NULL in ${rowsText(untyped)} of ${topic} with a key, which is older than the format of keys or does ` +
-          'not have it. With bayou.key.format=auto, older keys get their fields.',
-      )
-  }
-  return warnings
+/** Warns that `keyFields` is NULL if the key was written before the key format was set. */
+export async function keyWarnings(job: Job, { topic, uses, table, rows, filter }: TopicView): Promise<string[]> {
+  if (!uses.some(({ paths }) => paths.some(([name]) => folded(name!) === folded(keyColumn))) || !table.fields.some(isKeyStruct)) return []
+  const sql = `SELECT count(*) FROM ${rows} WHERE ${filter} AND "key" IS NOT NULL AND ${identifier(keyColumn)} IS NULL`
+  const [[untyped]] = (await job.select(sql, 1, 'covered')).rows as [[number]]
+  if (untyped === 0) return []
+  return [
+    `${identifier(keyColumn)} is NULL in ${rowsText(untyped)} of ${topic} with a key, which is older than the format of keys or does ` +
+      'not have it. With bayou.key.format=auto, older keys get their fields.',
+  ]
 }
 
 /** Warns if the statement casts `key` or `value` to text, and that escapes some of their bytes. `names` are those that it casts. */
-export async function escapeWarnings(job: Job, { topic, uses, rows, filter }: TopicView, names: readonly string[]): Promise<string[]> {
+export async function escapeWarnings(job: Job, { topic, uses, name: rows, filter }: TopicView, names: readonly string[]): Promise<string[]> {
   const warnings: string[] = []
   for (const name of names.filter(one => uses.some(({ paths }) => paths.some(([first]) => folded(first!) === one)))) {
     const escaped = `SELECT 1 FROM ${rows} WHERE ${filter} AND strlen("${name}"::VARCHAR) > octet_length("${name}") LIMIT 1`

@@ -7,7 +7,7 @@ import type { TableFile } from '../../../storage/delta/table-file.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { parseMarks } from '../../../storage/values/auto/marks.ts'
 import { lackMark } from '../../../storage/values/lack-marks.ts'
-import { fileColumn, repeatedNames, repeatedPaths, rowColumn } from '../calls.ts'
+import { fileColumn, messageColumn, repeatedNames, repeatedPaths, rowColumn } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal, typeText } from '../sql-text.ts'
@@ -96,7 +96,7 @@ async function typedAgain(
     .map(({ name, type }) => `${identifier(name)}::${typeText(type)} AS ${identifier(name)}`)
   const inStoredTypes = { ...decoded, rows: `(SELECT "timestamp", ${casts.join(', ')} FROM ${decoded.rows})` }
   const columns = table.fields.map(({ name }) => mended.get(name) ?? `t.${identifier(name)}`)
-  const place = `${fileColumn}, ${rowColumn}`
+  const place = `${fileColumn}, ${rowColumn}, ${messageColumn}`
   const stored = `SELECT ${table.fields.map(({ name }) => identifier(name)).join(', ')}, ${place} FROM ${rows}`
   const again = `SELECT ${columns.join(', ')}, ${place} FROM ${joinedWith(inStoredTypes, suspects, 'LEFT')}`
   return `(${stored} WHERE (${isSuspect}) IS NOT TRUE UNION ALL ${again})`

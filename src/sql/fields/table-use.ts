@@ -10,8 +10,6 @@ export interface TableUse {
   readonly rowNames: readonly string[]
   /** Columns whose bytes are read as text. */
   readonly decoded: readonly string[]
-  /** Whether the statement tests `value` for NULL. */
-  readonly testsValue?: true
   /** Values that are sorted, or compared by size. */
   readonly ordered: readonly Operand[]
   /**

@@ -5,7 +5,7 @@
 import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
-import { fileColumn, footersMax, isPartitionColumn, rowColumn, statisticsPath } from '../../calls.ts'
+import { fileColumn, footersMax, isPartitionColumn, messageColumn, rowColumn, statisticsPath } from '../../calls.ts'
 import type { MountedTable } from '../../calls.ts'
 import { compare, mayMatch, pathsOf, typeAt } from './conditions.ts'
 import type { Bounds, BoundsOf, Condition, FieldPath } from './conditions.ts'
@@ -179,7 +179,7 @@ export class Selection {
   }
 
   #isStored([column]: FieldPath): boolean {
-    return column!.name !== fileColumn && column!.name !== rowColumn && !isPartitionColumn(this.#table, column!)
+    return ![fileColumn, rowColumn, messageColumn].includes(column!.name) && !isPartitionColumn(this.#table, column!)
   }
 
   /**
@@ -189,7 +189,7 @@ export class Selection {
   #boundsOfFile(file: number, path: FieldPath): Bounds | null {
     if (this.#isStored(path)) return null
     if (path[0]!.name === fileColumn) return { min: BigInt(file), max: BigInt(file) }
-    if (path[0]!.name === rowColumn) return {}
+    if (path[0]!.name === rowColumn || path[0]!.name === messageColumn) return {}
     return boundsOfPartition(this.#table.files[file]!.partitionValues?.[path[0]!.physicalName], typeAt(path))
   }
 

@@ -4,13 +4,15 @@
  */
 import { mkdirSync } from 'node:fs'
 import type { DuckDBConnection } from '@duckdb/node-api'
+import { dataPath } from '../../calls.ts'
 import type { Calls, MountedFile, MountedTable, Selected } from '../../calls.ts'
 import { identifier } from '../../sql-text.ts'
-import { columnsOf, mount, showParts, showStandIn, standInOf, unreadColumnOf } from '../mount.ts'
+import { columnsOf, mount, readsMessages, showParts, showStandIn, standInOf, unreadColumnOf } from '../mount.ts'
 import { always, despiteNulls } from './conditions.ts'
 import type { Condition } from './conditions.ts'
 import { LocalFiles } from './local-files.ts'
 import type { Supply } from './local-files.ts'
+import type { Messages } from './messages.ts'
 import { scansOf } from './plan.ts'
 import type { Scan } from './plan.ts'
 import { Selection } from './selection.ts'
@@ -38,6 +40,7 @@ export class Tables {
   readonly #connection: DuckDBConnection
   readonly #supply: Supply
   readonly #mounted: Mounted[] = []
+  #messages: Messages | undefined
 
   constructor(connection: DuckDBConnection, supply: Supply) {
     this.#connection = connection
@@ -110,6 +113,10 @@ export class Tables {
     for (;;) {
       const chosen = (reading.chosen = await selection.next())
       await local.write(chosen.parts)
+      if (readsMessages(selection.need)) {
+        this.#messages ??= new (await import('./messages.ts')).Messages(this.#connection)
+        this.#messages.show(table.id, chosen.parts.map(({ file }) => dataPath(table.id, file)))
+      }
       await showParts(this.#connection, { table, local, supply: this.#supply }, selection.need, chosen)
       if (chosen.isAll || stop!.counted === 'result') return
       const count = await this.#connection.runAndReadAll(`SELECT count(*) FROM ${identifier(table.id)}`)
@@ -123,7 +130,8 @@ function needOf({ table, cover }: Mounted, scans: readonly Scan[], { scope }: St
   const own = scans.filter(scan => scan.table === standInOf(table))
   const paths = own.flatMap(scan => scan.paths)
   const condition: Condition = { kind: 'or', parts: own.map(scan => scan.condition) }
-  const need = { paths: hasAllColumns ? [...all, ...paths] : paths, condition, stop: own.length === 1 ? own[0]!.stop : null }
+  const more = hasAllColumns ? all : readsMessages({ paths }) ? table.fields.map(field => [field]) : []
+  const need = { paths: [...more, ...paths], condition, stop: own.length === 1 ? own[0]!.stop : null }
   if (scope !== 'covered' || cover === undefined) return need
   return { ...need, condition: { kind: 'and', parts: [condition, cover.condition] }, within: cover.within }
 }
