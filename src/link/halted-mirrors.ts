@@ -30,19 +30,24 @@ export function isOvertaken(mirror: Mirror): boolean {
 }
 
 /**
- * Returns the warnings for a query of a topic's table. There are none unless the topic is a mirror that may differ from its source by more
- * than a lag.
+ * Returns what a query of a topic's table lacks. That is nothing unless the topic is a mirror that may differ from its source by more than a
+ * lag.
  */
-export function mirrorWarnings(topic: TopicRecord, state: JournalState, table: TableState | null): string[] {
+export function mirrorLacks(topic: TopicRecord, state: JournalState, table: TableState | null): string[] {
   if (!isMirror(topic)) return []
   const appended = table?.files.reduce((sum, { nullOffsets = 0 }) => sum + nullOffsets, 0) ?? 0
   return [
     haltedMirrorWarning(topic, state) ?? lackOf(topic, table?.txns),
-    topic.mirror.hasTransactions === true &&
-      `The mirror ${topic.name} may contain only part of the latest transactions of its source, because partitions are copied independently.`,
     appended > 0 &&
       `Another program has appended ${appended} ${appended === 1 ? 'row' : 'rows'} to the mirror ${topic.name}. These rows are not in the source, and consumers receive them only after the mirror is promoted.`,
   ].filter(warning => typeof warning === 'string')
+}
+
+export function mirrorWarnings(topic: TopicRecord): string[] {
+  if (!isMirror(topic) || topic.mirror.hasTransactions !== true) return []
+  return [
+    `The mirror ${topic.name} may contain only part of the latest transactions of its source, because partitions are copied independently.`,
+  ]
 }
 
 /** Returns a warning if the topic is a mirror that is halted or may differ from its source, otherwise null. */

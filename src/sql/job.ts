@@ -89,7 +89,9 @@ export class Job {
       return mountedFileOf(file, table)
     }
     const filesFrom = (at: number): MountedFile[] => table.files.slice(at, at + STEP_ITEMS).map(mountedFile)
-    await this.unlessEnded(this.#parts.child.call('mount', { id, ...columns, partitionColumns, fixedColumns, hasMessages, files: filesFrom(0) }))
+    await this.unlessEnded(
+      this.#parts.child.call('mount', { id, ...columns, partitionColumns, fixedColumns, hasMessages, files: filesFrom(0) }),
+    )
     for (let at = STEP_ITEMS; at < table.files.length; at += STEP_ITEMS)
       await this.unlessEnded(this.#parts.child.call('addFiles', filesFrom(at)))
     return identifier(id)

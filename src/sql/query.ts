@@ -14,7 +14,6 @@ import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
 import { hasTypedRows, withMessages, withMessagesOfKeys } from './fields/messages.ts'
 import { withMessageFields } from './fields/message-fields.ts'
-import type { WarningCode } from './fields/message-fields.ts'
 import { topicViewOf } from './fields/topic-view.ts'
 import type { FieldServices, TopicView } from './fields/topic-view.ts'
 import type { Job } from './job.ts'
@@ -36,6 +35,8 @@ export interface Query {
   readonly file?: ResultFile | undefined
   /** For the broker's own statements: views that add to or replace the usual ones, by the first part of a table name. */
   readonly schemas?: ReadonlyMap<string, View>
+  /** For the broker's own statements: the names that a user has written. No other name is ambiguous. */
+  readonly writtenNames?: readonly string[] | undefined
   /** Reads the columns as other Delta readers do, also where a release before 0.8.0 wrote the first value of a repeated field. */
   readonly keepsFirstValues?: boolean
 }
@@ -62,7 +63,8 @@ export interface Answer {
   /** What the result is known to lack, each with its remedy. */
   readonly lacks: string[]
   readonly suggestions: Suggestion[]
-  readonly warningCodes: ReadonlySet<WarningCode>
+  /** The topics whose running backfill may remove some of the lacks. */
+  readonly backfilled: readonly string[]
 }
 
 /** A table name in the statement, in one spelling. */
@@ -114,14 +116,12 @@ export async function runQuery(job: Job, query: Query, topics: Topics): Promise<
 
 async function answer(
   job: Job,
-  { sql, sinceMs, limit, file, keepsFirstValues = false }: Query,
+  { sql, sinceMs, limit, file, writtenNames, keepsFirstValues = false }: Query,
   { inspection, names, sources, topics }: Opened,
 ): Promise<Answer> {
   for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true, hasMessages: hasTypedRows(source) })
   const warnings: string[] = []
   const lacks: string[] = []
-  const suggestions: Suggestion[] = []
-  const warningCodes = new Set<WarningCode>()
   const definitions: string[] = []
   const renames: Rename[] = []
   const views: TopicView[] = []
@@ -146,7 +146,10 @@ async function answer(
     for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
     if (path !== name.path) renames.push(...name.references.map(reference => ({ reference, to: pathText(path) })))
     await job.pauseFor(table)
-    const seen = topicViewOf(name, { name: pathText(path), select, selectFrom, rows: covered, table }, formats, inspection)
+    const seen = {
+      ...topicViewOf(name, { name: pathText(path), select, selectFrom, rows: covered, table }, formats, inspection),
+      writtenNames,
+    }
     const shown = maintained === null ? seen : ofMaintainedRows(seen, maintained)
     views.push(maintained !== null && isTyped && view.narrow === undefined ? await withMessagesOfKeys(job, shown, all, lacks) : shown)
     definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${views.at(-1)!.select}`)
@@ -155,10 +158,10 @@ async function answer(
 
   const renamed = withRenames(sql, renames)
   const select = () => job.selectJson(renamed, limit, 'query', file !== undefined)
-  const { columns, rows, rowCount, cutAt, isInFile } = await withMessageFields(
-    { job, sql, renamed, views, inspection, services: topics, warnings, warningCodes, keepsFirstValues },
-    select,
-  )
+  const checked = await withMessageFields({ job, sql, renamed, views, inspection, services: topics, keepsFirstValues }, select)
+  const { columns, rows, rowCount, cutAt, isInFile } = checked.result
+  warnings.push(...checked.warnings)
+  lacks.push(...checked.lacks)
   await file?.take(isInFile === true ? join(job.folder, resultPath) : null)
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
   if (views.some(({ hasRecords }) => hasRecords) && (await job.bytesAmong(inspection.readAsJson, renamed)).length > 0)
@@ -168,7 +171,16 @@ async function answer(
     version: table.version,
     ...job.readOf(table, current),
   }))
-  return { columns, rows, truncated: cutAt !== null, tables, warnings, lacks, suggestions, warningCodes }
+  return {
+    columns,
+    rows,
+    truncated: cutAt !== null,
+    tables,
+    warnings,
+    lacks,
+    suggestions: checked.suggestions,
+    backfilled: checked.backfilled,
+  }
 }
 
 function ofMaintainedRows(view: TopicView, { columns, files }: MaintainedRows): TopicView {

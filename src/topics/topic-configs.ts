@@ -337,7 +337,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     default: String(100 * 2 ** 30),
     check: long(-1n),
     documentation:
-      'Maximum bytes of data files that the `auto` format backfills (rewrites) after a format or schema change. -1 means no limit. Above the limit, older rows keep their existing columns, and SQL queries show a warning.',
+      'Maximum bytes of data files that the `auto` format backfills (rewrites) after a format or schema change. -1 means no limit. Above the limit, older rows keep their existing columns, and SQL refuses queries that would lack values.',
   },
   {
     name: 'bayou.current.table',

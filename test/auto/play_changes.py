@@ -155,7 +155,7 @@ class Topic:
                     self.differs(history, f"{where}: {sql} is {rows[id][f'c{at}']!r}, not {value_at(wanted[history], path)!r}")
 
     def select(self, items):
-        answer = post("/api/v1/sql", {"sql": f"SELECT {items} FROM {self.name}", "limit": 1000})
+        answer = post("/api/v1/sql", {"sql": f"SELECT {items} FROM {self.name}", "limit": 1000, "allowIncomplete": True})
         return [dict(zip((column["name"] for column in answer["columns"]), row)) for row in answer["rows"]], answer["warnings"]
 
     def settled(self):

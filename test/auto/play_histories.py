@@ -96,7 +96,7 @@ class Topic:
         return None
 
     def query(self):
-        answer = post("/api/v1/sql", {"sql": f'SELECT * FROM "{self.name}"', "limit": 100_000})
+        answer = post("/api/v1/sql", {"sql": f'SELECT * FROM "{self.name}"', "limit": 100_000, "allowIncomplete": True})
         names = [column["name"] for column in answer["columns"]]
         return [dict(zip(names, row)) for row in answer["rows"]], answer["warnings"]
 

@@ -43,7 +43,11 @@ test('envelopes with and without a payload show their rows, whatever "since" say
     record('3', withSchema({ ...envelope('c', null), after: { id: 3, total: 30, "it's": 'new' } })),
     record('2', withSchema(envelope('d', { id: 2, total: 20 }))),
   ])
-  const answer = await ask('', { sql: 'FROM current.shop.orders ORDER BY id', since: new Date(longAgo + 1000).toISOString(), allowIncomplete: true })
+  const answer = await ask('', {
+    sql: 'FROM current.shop.orders ORDER BY id',
+    since: new Date(longAgo + 1000).toISOString(),
+    allowIncomplete: true,
+  })
   assert.equal(answer.status, 200, answer.error)
   assert.deepEqual(answer.rows, [
     [1, 10, null],

@@ -40,7 +40,8 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
     await api.call('DELETE /topics/:topic', { topic })
     await api.call('DELETE /deleted-topics/:topic', { topic })
   }
-  const count = async (topic: string) => (await api.call('POST /sql', { sql: `SELECT count(*) FROM ${topic}` })).rows[0][0]
+  const count = async (topic: string) =>
+    (await api.call('POST /sql', { sql: `SELECT count(*) FROM ${topic}`, allowIncomplete: true })).rows[0][0]
   const trim = async (topic: string, before: number, left: number) => {
     await count(topic)
     await api.call('DELETE /topics/:topic/records', { topic, before })
@@ -99,7 +100,10 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
       await source('unrelated', ['ann', 1])
       for (const level of [1, 2, 3]) await derive(`c${level}`, `SELECT key, n FROM c${level === 1 ? '' : level - 1}`)
       await api.call('POST /derived-topics/:topic/pause', { topic: 'c1' })
-      assert.match((await api.call('POST /sql', { sql: 'FROM c3' })).warnings.join(), /c3 may lack rows.*c1, which is paused/)
+      await assert.rejects(api.call('POST /sql', { sql: 'FROM c3' }), {
+        code: 'INCOMPLETE',
+        message: /c3 may lack rows.*c1, which is paused/,
+      })
       assert.match((await api.call('GET /derived-topics/:topic', { topic: 'c3' })).warnings.join(), /c1, which is paused/)
       await api.call('DELETE /topics/:topic', { topic: 'c1' })
       await assert.rejects(api.call('POST /topics/:topic/erasures', { topic: 'c', keys: ['ann'] }), /c1 is deleted and kept/)

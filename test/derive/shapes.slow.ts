@@ -42,7 +42,7 @@ test('the shapes of derived topics', async t => {
     })
     assert.match(altered.configs['bayou.value.json.hints'], /^amount:decimal\(14,4\),.*,local:timestamp$/)
     assert.doesNotMatch(altered.warnings.join(), /needs amount/)
-    assert.match((await query('SELECT n FROM sales WHERE value IS NOT NULL')).warnings.join(), /"value" is NULL in the rows of sales/)
+    assert.deepEqual((await query('SELECT count(*) FROM sales WHERE value IS NULL')).rows, [[0]])
   })
 
   await t.test('a price times a quantity is a DECIMAL in the table, or the definition says which cast makes it one', async () => {

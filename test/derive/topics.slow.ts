@@ -71,7 +71,7 @@ test('derived topics in one broker', async t => {
     await send(api, 'source', ids(2, 0, 1))
     await stopped(api, 'strict', /offset 2 of partition 0 of source failed: the query raised an error/)
     assert.deepEqual(await consumed(broker, 'strict'), texts(2, 1))
-    assert.match((await api.call('POST /sql', { sql: 'FROM strict' })).warnings.join(), /derived topic strict is stopped/)
+    await assert.rejects(api.call('POST /sql', { sql: 'FROM strict' }), { code: 'INCOMPLETE', message: /derived topic strict is stopped/ })
     assert.match(JSON.stringify(await api.call('GET /doctor', {})), /"derived.topic","severity":"error","subject":"topic strict"/)
     assert.match(await broker.services.metrics.registry.metrics(), /^bayou_derived_halted_topics 1$/m)
     await api.call('PATCH /derived-topics/:topic', { topic: 'strict', onError: 'list' })

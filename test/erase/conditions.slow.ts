@@ -57,13 +57,13 @@ for (const keepsTable of [false, true])
     assert.equal((await preview(topic, "decode(value) = 'other'")).records, 1)
   })
 
-test('a condition sees the last value of a repeated field, or the erasure says that it did not', async () => {
+test('a condition sees the last value of a repeated field, or the erasure is refused', async () => {
   const api = apiAt(subject.broker.http)
   const preview = (topic: string, where: string) => api.call('POST /topics/:topic/erasures/preview', { topic, where })
   for (const format of ['auto', 'bytes']) {
     const topic = await newTopic(api, 1, { 'bayou.value.format': format })
     await produce(api, topic, ['{"user":"anonymous","user":"u1"}', '{"user":"u1","user":"u2"}'])
     assert.deepEqual((await preview(topic, `"user" = 'u1'`)).partitions, [{ partition: 0, records: 1, firstOffset: 0, lastOffset: 0 }])
-    assert.match((await preview(topic, `(decode(value) ->> 'user') = 'u1'`)).notReached.join(), /saw the first value of a repeated field/)
+    await refused(preview(topic, `(decode(value) ->> 'user') = 'u1'`), 422, 'INCOMPLETE', /take the first value of a repeated field/)
   }
 })

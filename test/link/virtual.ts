@@ -35,7 +35,8 @@ function sideOf(world: VirtualWorld, run: Run, cluster: Cluster) {
     async values(topic: string, partition = 0) {
       return (await cluster.kafka.consume({ topic, partition })).records.map(({ value }) => Buffer.from(value!).toString())
     },
-    warnings: async (topic: string) => (await call('POST', '/sql', { sql: `SELECT count(*) FROM ${topic}` })).warnings.join('\n'),
+    warnings: async (topic: string) =>
+      (await call('POST', '/sql', { sql: `SELECT count(*) FROM ${topic}`, allowIncomplete: true })).warnings.join('\n'),
   }
 }
 

@@ -110,7 +110,7 @@ export class Site {
   /** Waits for a response without a warning of a backfill. */
   sql(sql: string): Promise<{ rows: unknown[][]; warning: string }> {
     return patiently(`the end of the backfill for ${sql}`, async () => {
-      const { rows, warnings } = await this.api.call('POST /sql', { sql })
+      const { rows, warnings } = await this.api.call('POST /sql', { sql, ...(this.#release === undefined && { allowIncomplete: true }) })
       return warnings.some(warning => warning.includes('backfill')) ? null : { rows, warning: warnings.join() }
     })
   }

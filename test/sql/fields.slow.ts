@@ -1,4 +1,4 @@
-/** An answer about the fields of messages is right, or it says what it lacks; and it says nothing if it lacks nothing. */
+/** An answer about the fields of messages is right, or it is refused with what it lacks; and it says nothing if it lacks nothing. */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { describe, test } from 'node:test'
@@ -46,12 +46,21 @@ async function protoId(subject: string, text: string): Promise<number> {
   return (await registry.register(subject, `syntax = "proto3"; ${text}`, { schemaType: 'PROTOBUF' })).id
 }
 
-/** There must be one warning for each pattern, and no other. */
+const advice = /stores bytes, so|is text, and is compared|JSON functions need|the bytes of numbers|types of events/
+
+/** There must be one warning for each pattern, and no other. Unless all are advice, the query is refused by default. */
 async function expect(sql: string, rows: unknown[][] | null, ...patterns: RegExp[]): Promise<void> {
-  const answer = await api.call('POST /sql', { sql })
+  const answer = await api.call('POST /sql', { sql, allowIncomplete: true })
+  const lack = answer.warnings.find(warning => !advice.test(warning))
+  if (lack === undefined) await api.call('POST /sql', { sql })
+  else await refused(api.call('POST /sql', { sql }), 422, 'INCOMPLETE', new RegExp(RegExp.escape(lack)))
   if (rows !== null) assert.deepEqual(answer.rows, rows, sql)
   assert.equal(answer.warnings.length, patterns.length, `${sql}: ${answer.warnings.join('\n')}`)
-  for (const [at, pattern] of patterns.entries()) assert.match(answer.warnings[at]!, pattern, sql)
+  for (const pattern of patterns)
+    assert.ok(
+      answer.warnings.some(warning => pattern.test(warning)),
+      `${sql}: ${pattern} in ${answer.warnings.join('\n')}`,
+    )
 }
 
 const long = (name: string, more = {}) => ({ name, type: 'long', ...more })
@@ -71,7 +80,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect('FROM late', null, /\("amount": 2 rows\)/)
     await expect('SELECT count(note) FROM (FROM late)', [[1]])
     await expect('SELECT sum(l.amount) FROM late l WHERE l."offset" > 2 AND timestamp < now() + INTERVAL 1 DAY', [[100]])
-    await expect("SELECT count(decode(value, 'replace')) FROM late", [[2]], /"value" is NULL in 1 row of late/)
+    await expect("SELECT count(decode(value, 'replace')) FROM late", [[3]])
   })
 
   test('a struct in another column is counted even if it has no values', async () => {
@@ -85,9 +94,9 @@ describe('fields of messages', { concurrency: 2 }, () => {
     const sql = 'SELECT count(one), count("all") FROM emptied'
     await eventually(
       'the backfill',
-      async () => !/backfill/.test((await api.call('POST /sql', { sql })).warnings.join().replace(/coalesce.*/, '')),
+      async () => !/backfill/.test((await api.call('POST /sql', { sql, allowIncomplete: true })).warnings.join().replace(/coalesce.*/, '')),
     )
-    await expect(sql, [[1, 1]], /"one": 1 row in "one_struct".*"all": 1 row in/)
+    await expect(sql, [[2, 2]])
     await expect('SELECT count(one), count(one_struct) FROM emptied', [[1, 1]])
   })
 
@@ -183,7 +192,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
       'PIVOT (SELECT value::VARCHAR AS text FROM namesakes) ON text': [asText],
     }
     for (const [sql, expected] of Object.entries(cases)) {
-      const { warnings } = await api.call('POST /sql', { sql })
+      const { warnings } = await api.call('POST /sql', { sql, allowIncomplete: true })
       assert.deepEqual(
         warnings.map((warning, at) => expected[at]?.test(warning) || warning),
         expected.map(() => true),
@@ -215,7 +224,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
       repeatsN,
     )
     await expect(`SELECT min((decode(value) -> 'o').n::INT) /* it's JSON */ FROM twice_bytes WHERE 'b' IN ('c', 'b')`, [[1]], repeatsN)
-    await expect(`SELECT min(${path}) FROM twice_json`, [['1']], repeatsN, /is NULL in 1 row/)
+    await expect(`SELECT min(${path}) FROM twice_json`, [['1']], repeatsN)
     await flushed('twice_bytes', '{"o":{"n":3},"n":4,"user-id":1,"user-id":2}')
     await expect(`SELECT min(${path}) FROM twice_bytes WHERE "offset" > 0`, [['3']])
     await expect("SELECT min(decode(value) ->> '/user-id') FROM twice_bytes", [['1']], /repeat "user-id"\./)
@@ -275,7 +284,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await create('cased', 'json')
     await flushed('cased', '{"t":1,"T":2,"Amount":3}', '{"t":1,"T":2,"amount":4}')
     await expect('SELECT sum(t), sum(coalesce(Amount, amount_2)) FROM cased', [[2, 7]])
-    await expect('SELECT sum("T"), sum(Amount) FROM cased', [[2, 3]], /The field "T" is in "T_2"/, /"Amount": 1 row in "amount_2"/)
+    await expect('SELECT sum("T"), sum(Amount) FROM cased', [[2, 7]], /The field "T" is in "T_2"/)
   })
 
   test('renames, defaults and units of Avro, with the id in a prefix, in a header or nowhere', async () => {
@@ -493,7 +502,7 @@ test('the check of rows in `value` has an answer if their columns need a second 
   await flushed('retried', '{"id":2,"big":{"a":1,"b":2,"c":3,"d":4}}')
   await setFormat('retried', 'auto')
   const sql = 'WITH t AS (SELECT *, row_number() OVER (ORDER BY "offset") AS n FROM retried) SELECT * FROM t'
-  const { rows, warnings } = await api.call('POST /sql', { sql })
+  const { rows, warnings } = await api.call('POST /sql', { sql, allowIncomplete: true })
   assert.equal(rows.length, 2)
   assert.match(warnings.join('\n'), /only in value, and NULL in its column \("id": 1 row, "big": 1 row\)/)
 })

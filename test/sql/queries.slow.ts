@@ -116,11 +116,11 @@ describe('queries', { concurrency: 2 }, () => {
     await api.call('PATCH /topics/:topic/configs', { topic, configs: json })
     await cluster.sync()
     await api.call('POST /topics/:topic/records', { topic, records: [{ value: '{"country":"it","amount":7,"new":1}' }] })
-    const mixed = await api.call('POST /sql', { sql: 'SELECT sum(amount), sum("new") FROM plain' })
+    const mixed = await api.call('POST /sql', { sql: 'SELECT sum(amount), sum("new") FROM plain', allowIncomplete: true })
     assert.deepEqual(mixed.rows, [[7, 1]])
     assert.match(
       mixed.warnings.join(),
-      /^1 row of plain cannot be read.*only in value, and NULL in its column \("amount": 2 rows\).*"amount": 1 that the column/,
+      /^Rows of plain .*only in value, and NULL in its column \("amount": 2 rows\).*"amount": 1 that the column.*1 row of plain cannot be read/,
     )
   })
 

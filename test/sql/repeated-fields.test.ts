@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { fc } from '../support/fast-check.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
-import { fileColumn, repeatedNames, rowColumn } from '../../src/sql/calls.ts'
+import { fileColumn, messageColumn, repeatedNames, rowColumn } from '../../src/sql/calls.ts'
 import { withLastValues as lastValuesIn } from '../../src/sql/child/last-values.ts'
 import { hashesOf, mayRepeat } from '../../src/sql/child/may-repeat.ts'
 import { valuesConfigOf } from '../../src/sql/derive/source-schemas.ts'
@@ -122,12 +122,12 @@ test('only what a message repeats is taken from it, and what another program has
   const selects = cases.map(([message, , before], at) => {
     const row = JSON.stringify({ ...Object.fromEntries(fields.map(({ name }) => [name, null])), ...stored, ...before, offset: at })
     const columns = `(SELECT unnest(${literal(row)}::JSON::${types}))`
-    return `SELECT * REPLACE (encode(${literal(message)}) AS "value"), 0 AS ${fileColumn}, ${at} AS ${rowColumn} FROM ${columns}`
+    return `SELECT * REPLACE (encode(${literal(message)}) AS "value"), 0 AS ${fileColumn}, ${at} AS ${rowColumn}, NULL AS ${messageColumn} FROM ${columns}`
   })
   await job.execute(`CREATE TABLE stored AS ${selects.join(' UNION ALL ')}`)
   const table = { fields, state: { metadata }, files: [{ marks: '', records: cases.length, objectBytes: 1000 }] }
   const view = { topic: 't', name: 't', table, rows: 'stored', filter: 'true', auto, selectFrom: (rows: string) => `FROM ${rows}` }
-  assert.deepEqual((await withLastValues(job, view, { typing })).warnings, [])
+  assert.deepEqual((await withLastValues(job, view, { typing })).lacks, [])
   const { rows } = await job.select(`SELECT ${Object.keys(stored).join()} FROM t ORDER BY "offset"`, 100)
   for (const [at, [message, changes]] of cases.entries()) assert.deepEqual(rows[at], Object.values({ ...stored, ...changes }), message)
 })

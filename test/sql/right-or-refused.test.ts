@@ -1,6 +1,7 @@
 /** A query gives the answer that the messages have, or the error INCOMPLETE with advice that works. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { ApiError } from '../../src/http/api/contract/api-error.ts'
 import { apiAt, refused, startCluster, urlOf } from '../admin/support.ts'
 import { avro, base64, withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'
@@ -54,4 +55,90 @@ test('only the files that a statement covers are read for value', async () => {
     const { rows, tables } = await api.call('POST /sql', { sql: `SELECT decode(value) FROM parts ${rest}` })
     assert.deepEqual([rows, tables[0]!.files], [[[`{"n":${n}}`]], 1], rest)
   }
+})
+
+/** Returns the results of the statements that the refusal suggests. */
+async function advised(sql: string, reason: RegExp): Promise<unknown[][][]> {
+  const error = await api.call('POST /sql', { sql }).then(
+    () => assert.fail(`${sql} is not refused`),
+    (thrown: ApiError) => thrown,
+  )
+  assert.deepEqual([error.status, error.code], [422, 'INCOMPLETE'], error.message)
+  assert.match(error.message, reason)
+  assert.match(error.hint!, /--allow-incomplete/)
+  return await Promise.all(error.suggestions.map(suggestion => rowsOf(api, suggestion.sql)))
+}
+
+/** Each group of messages gets a file. The backfill is off, so that no column gets a wider type. */
+async function mixed(name: string, ...groups: object[][]): Promise<void> {
+  await create(name, [null], { 'bayou.table.retype.bytes.max': '0' })
+  for (const group of groups) {
+    await send(name, ...group.map(one => JSON.stringify(one)))
+    await rowsOf(api, `SELECT count(*) FROM ${name}`)
+  }
+}
+
+test('a field of several types is seen whole, or the refusal says how to read it', async () => {
+  const both = (n: unknown) => ({ n, user: { n } })
+  await mixed('kinds', [both(10), both(20), both(0)], [both('30'), both('n/a'), both({ a: 1 }), {}])
+  for (const n of ['n', 'k.user.n']) {
+    await expect(`SELECT count(${n}), count(*) FILTER (${n} IS NULL) FROM kinds k`, [6, 2])
+    await expect(`SELECT sum(TRY_CAST(${n} AS DOUBLE)), count(*) FILTER (${n} IN ('n/a', '10')) FROM kinds k`, [60, 2])
+    await expect(`SELECT count(*) FROM kinds k WHERE ${n} > 15`, [2])
+    await expect(`SELECT count(*) FILTER (${n} <> 0), count(*) FILTER (NOT ${n} = 30), count(${n}) FROM kinds k`, [5, 5, 6])
+    await expect(`SELECT sum(${n}) FROM kinds k WHERE "offset" < 5`, [60])
+    assert.deepEqual(await advised(`SELECT sum(${n}) FROM kinds k`, /in another column/), [[[60]]])
+  }
+  assert.equal((await rowsOf(api, "FROM kinds WHERE n = 'n/a'")).length, 1)
+  assert.equal((await rowsOf(api, 'FROM kinds')).length, 8)
+  assert.deepEqual(await advised('SELECT n FROM kinds WHERE "offset" IN (1, 5)', /"n_string"/), [
+    [[10], [null]],
+    [['10'], ['n/a']],
+  ])
+  const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT min(n) FROM kinds', allowIncomplete: true })
+  assert.deepEqual([rows, warnings.length], [[[0]], 1])
+})
+
+test('spellings of a name are one field, unless a message has both', async () => {
+  await mixed('spelled', [{ userId: 1, t: 1, T: 2 }], [{ userid: 2, t: 3, T: 4 }])
+  await expect('SELECT sum(userId), sum(userid), sum(t) FROM spelled', [3, 3, 4])
+  assert.deepEqual(await advised('SELECT sum("T") FROM spelled', /is in "T_2"/), [[[6]]])
+})
+
+test('an ambiguous name is refused, with a statement for each meaning', async () => {
+  await create('events', ['{"id":1,"timestamp":"2020-05-01T10:00:00Z","offset":7}'])
+  for (const sql of [
+    "SELECT count(*) /* é */ FROM events WHERE timestamp < '2021-01-01'",
+    `SELECT count(e.id) FROM events AS e WHERE e."timestamp" < '2021-01-01';`,
+    `SELECT count(*) FROM (SELECT timestamp FROM events) WHERE timestamp < '2021-01-01'`,
+  ])
+    assert.deepEqual(await advised(sql, /"timestamp" of events is ambiguous/), [[[1]], [[0]]], sql)
+  const erased = async (where: string) => (await api.call('POST /topics/:topic/erasures/preview', { topic: 'events', where })).records
+  assert.deepEqual([await erased('id = 1'), await erased('value_offset = 7'), await erased('record."offset" = 7')], [1, 1, 0])
+  await assert.rejects(erased('"offset" = 7'), { code: 'INCOMPLETE', hint: undefined, suggestions: [] })
+})
+
+test('a cast that escapes, an unknown schema and an ignored since are refused', async () => {
+  await create('gaps', ['{"city":"Köln"}'], { 'cleanup.policy': 'compact' })
+  assert.deepEqual(await advised(`SELECT count(*) FROM gaps WHERE value::VARCHAR LIKE '%Köln%'`, /decode\(value\)/), [[[1]]])
+  await refused(api.call('POST /sql', { sql: 'FROM current.gaps', since: 5 }), 422, 'INCOMPLETE', /"since" does not apply/)
+  await send('gaps', '{"city":')
+  await expect('SELECT count(city) FROM gaps', [1])
+  await send('gaps', withId(99_999, avro('Oslo')))
+  await advised('SELECT count(city) FROM gaps', /1 with an unknown schema/)
+  await expect('SELECT count(*), count(value) FROM gaps', [3, 3])
+})
+
+test('a derived topic that is behind is waited for, and one that is not running is refused with its descendants', async () => {
+  const sales = Array.from({ length: 5000 }, (_, id) => `{"id":${id}}`)
+  await create('raw', sales)
+  await api.call('POST /derived-topics', { name: 'clean', sql: 'SELECT key, id FROM raw' })
+  await api.call('POST /derived-topics', { name: 'cleaner', sql: 'SELECT key, id::BIGINT AS id FROM clean' })
+  await expect('SELECT count(id) FROM cleaner', [5000])
+  await send('raw', ...sales)
+  await expect('SELECT count(id) FROM range(1), cleaner', [10_000])
+  await api.call('POST /derived-topics/:topic/pause', { topic: 'clean' })
+  await advised('SELECT count(*) FROM clean', /clean is paused/)
+  await advised('SELECT count(*) FROM cleaner', /stems from clean, which is paused/)
+  assert.equal((await api.call('POST /topics/:topic/erasures/preview', { topic: 'cleaner', where: 'id = 1' })).records, 2)
 })

@@ -1,7 +1,7 @@
 /** When the check for messages in `value` needs a statement. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { asBytesWarnings } from '../../src/sql/fields/values-as-bytes.ts'
+import { asBytesLacks } from '../../src/sql/fields/values-as-bytes.ts'
 import { packStats } from '../../storage/delta/column-stats.ts'
 
 function fileWith(nullCount: object, more = {}) {
@@ -12,7 +12,7 @@ function fileWith(nullCount: object, more = {}) {
 async function statementsFor(...files: object[]): Promise<number> {
   let statements = 0
   const job = { select: async () => ({ rowCount: 0, statement: ++statements }) }
-  assert.deepEqual(await asBytesWarnings(job, { table: { files, fields: [], state: null }, rows: 't', filter: 'true' }, [], {}), [])
+  assert.deepEqual(await asBytesLacks(job, { table: { files, fields: [], state: null }, rows: 't', filter: 'true' }, [], {}), {})
   return statements
 }
 

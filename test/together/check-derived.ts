@@ -126,7 +126,7 @@ function caughtUp(run: Run, cluster: Cluster, name: string): Promise<Status> {
 }
 
 async function checkWarned(cluster: Cluster, name: string): Promise<void> {
-  const { body } = await cluster.api<{ warnings?: string[] }>('POST', '/sql', { sql: `SELECT count(*) FROM ${name}` })
-  if (body.warnings?.some(warning => /may lack rows|rows may be missing/.test(warning)) !== true)
-    throw new Violation('SQL does not say that a derived topic gets no rows', `${name}: ${JSON.stringify(body)}`)
+  const { body } = await cluster.api<object>('POST', '/sql', { sql: `SELECT count(*) FROM ${name}` })
+  if (body.code !== 'INCOMPLETE' || !/may lack rows|rows may be missing/.test(body.error!))
+    throw new Violation('SQL does not refuse a derived topic that gets no rows', `${name}: ${JSON.stringify(body)}`)
 }

@@ -99,7 +99,7 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     parsesValue,
     jsonNames: parsesValue ? jsonNamesIn(statements[0]!) : null,
     castToText: BYTES.filter(name => castToText.has(name)),
-    tableUses: await tableUsesOf(connection, statements[0]!),
+    tableUses: await tableUsesOf(connection, statements[0]!, select.originalOffset),
   }
 }
 

@@ -3,7 +3,7 @@
  * counts for every table that it could belong to.
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
-import type { Operand, TableUse } from '../fields/table-use.ts'
+import type { Mention, Operand, TableUse } from '../fields/table-use.ts'
 import { folded } from '../sql-text.ts'
 import { faithfulPrintOf } from './derive/print.ts'
 import { integer, selectOf } from './derive/tree.ts'
@@ -49,14 +49,22 @@ const CHANGING_FUNCTIONS = /random|uuid|^(age|current_local\w+|get_current_time)
 const LENGTH_MAX = 200_000
 const FILTER_HEAD = 'SELECT 1 WHERE '
 
-export async function tableUsesOf(connection: DuckDBConnection, statement: Node): Promise<TableUse[]> {
-  const walk = new Walk()
+/** `originalOffset` turns a position in the parsed text into one in the user's statement. */
+export async function tableUsesOf(
+  connection: DuckDBConnection,
+  statement: Node,
+  originalOffset: (offset: number) => number,
+): Promise<TableUse[]> {
+  const walk = new Walk(originalOffset)
   const query = child(statement, 'node')
   takeAll(walk.query(query, { ...none, ctes: new Map() }))
   for (const [use, conditions] of walk.conditions) use.filter = await textOf(connection, conditions)
   const uses = walk.uses.map(use => ({ ...use, paths: distinct(use.paths), stars: distinct(use.stars), ordered: distinct(use.ordered) }))
-  if (JSON.stringify(uses).length <= LENGTH_MAX) return uses
-  return uses.map(use => ({ ...use, paths: [], stars: [[]], rowNames: [], decoded: [], ordered: [] }))
+  const shorter = uses.map(use => ({ ...use, mentions: [] }))
+  return (
+    [uses, shorter].find(some => JSON.stringify(some).length <= LENGTH_MAX) ??
+    shorter.map(use => ({ ...use, paths: [], stars: [[]], rowNames: [], decoded: [], ordered: [] }))
+  )
 }
 
 function distinct<T>(items: readonly T[]): T[] {
@@ -66,6 +74,13 @@ function distinct<T>(items: readonly T[]): T[] {
 class Walk {
   readonly uses: Use[] = []
   readonly conditions = new Map<Use, Node[]>()
+  /** What the parent of a node does with it. */
+  readonly #roles = new Map<Node, Partial<Mention>>()
+  readonly #originalOffset: (offset: number) => number
+
+  constructor(originalOffset: (offset: number) => number) {
+    this.#originalOffset = originalOffset
+  }
 
   query(node: Node, outer: Scope): Columns {
     const ctes = new Map(outer.ctes)
@@ -100,6 +115,7 @@ class Walk {
         this.#expression([item['replace_list'], renamed], scope)
         return starOf(item, from)
       }
+      this.#roles.set(item, { isColumn: !('alias' in item) })
       this.#expression(item, scope)
       const name = (item['alias'] as string | undefined) ?? namesOf(item).at(-1)
       return { tables: [], named: new Map(name === undefined ? [] : [[folded(name), operandsOf(item, scope)]]) }
@@ -131,7 +147,17 @@ class Walk {
       case 'BASE_TABLE': {
         const table = tablePathOf(node)
         if (isCte(node, outer)) return as(outer.ctes.get(folded(table.at(-1)!))!, alias ?? table.at(-1))
-        const use: Use = { table, paths: [], stars: [], rowNames: [], decoded: [], ordered: [], isCompared: false, filter: null }
+        const use: Use = {
+          table,
+          paths: [],
+          mentions: [],
+          stars: [],
+          rowNames: [],
+          decoded: [],
+          ordered: [],
+          isCompared: false,
+          filter: null,
+        }
         this.uses.push(use)
         return as({ ...none, tables: [{ use, alias: table.at(-1)!, except: [] }] })
       }
@@ -169,10 +195,11 @@ class Walk {
   }
 
   /** Records the uses in any part of the syntax tree that contains expressions. */
-  #expression(part: unknown, scope: Scope): void {
+  #expression(part: unknown, scope: Scope, isUnderCondition = false): void {
     if (typeof part !== 'object' || part === null) return
     const node = part as Node
-    if (isPath(node)) return notePath(node, scope)
+    if (isPath(node)) return this.#path(node, scope)
+    for (const [operand, role] of rolesIn(node, isUnderCondition)) this.#roles.set(operand, role)
     if (node['class'] === 'STAR' || node['class'] === 'POSITIONAL_REFERENCE') takeAll(starOf(node, scope))
     const given = argumentsOf(node)
     const first = ORDERING_FUNCTIONS.get(functionOf(node))
@@ -189,17 +216,52 @@ class Walk {
     for (const { use, path } of bytes === undefined || !isText ? [] : operandsOf(bytes, scope))
       if (path.length === 1) use.decoded.push(path[0]!)
     for (const [name, inner] of Object.entries(node)) {
-      if (name !== 'subquery') this.#expression(inner, scope)
+      if (name !== 'subquery')
+        this.#expression(inner, scope, isUnderCondition || /^(OPERATOR_(NOT|IS_)|COMPARE_)/.test(String(node['type'])))
       else if (node['subquery_type'] === 'EXISTS') this.query(child(inner as Node, 'node'), scope)
       else takeAll(this.query(child(inner as Node, 'node'), scope))
     }
   }
+
+  #path(node: Node, scope: Scope): void {
+    const names = namesOf(node)
+    const { query_location: at, query_location_length: length } = node as { query_location?: number; query_location_length?: number }
+    const isPlaced = node['class'] === 'COLUMN_REF' && at !== undefined && length !== undefined
+    const range = isPlaced ? { start: this.#originalOffset(at), end: this.#originalOffset(at + length) } : null
+    for (const { use, path } of inTables(names, scope)) {
+      use.paths.push(path)
+      use.mentions.push({ ...mentionOf(path), table: names.slice(0, -path.length), range, ...this.#roles.get(node) })
+    }
+    if (names.length === 1) for (const { use, alias } of scope.tables) if (alias === folded(names[0]!)) use.rowNames.push(names[0]!)
+  }
 }
 
-function notePath(node: Node, scope: Scope): void {
-  const [name, ...fields] = namesOf(node)
-  for (const { use, path } of inTables([name!, ...fields], scope)) use.paths.push(path)
-  if (fields.length === 0) for (const { use, alias } of scope.tables) if (alias === folded(name!)) use.rowNames.push(name!)
+function mentionOf(path: readonly string[]): Mention {
+  return { path, table: [], role: 'value', constants: [], isText: false, isColumn: false, range: null }
+}
+
+/** Says what a node does with its operands. `isUnderCondition`: another condition may turn a result of false into true. */
+function rolesIn(node: Node, isUnderCondition: boolean): (readonly [Node, Partial<Mention>])[] {
+  const [type, name] = [String(node['type']), functionOf(node)]
+  if (node['class'] === 'CAST') return [[child(node, 'child'), { role: 'cast', isText: /^(VARCHAR|TEXT|STRING)$/i.test(typeOf(node)) }]]
+  const operands = [
+    ...['left', 'right', 'input', 'lower', 'upper'].flatMap(side => (node[side] ?? []) as Node),
+    ...children(node, 'children'),
+    ...argumentsOf(node),
+  ]
+  if (/^OPERATOR_IS(_NOT)?_NULL$/.test(type) || (name === 'count' && node['distinct'] !== true))
+    return operands.map(operand => [operand, { role: 'presence' }])
+  const isLike = /^!?~~\*?$/.test(name)
+  const constants = operands.flatMap(operand => literalOf(operand) ?? [])
+  if (!(isLike || type.startsWith('COMPARE_')) || constants.length !== operands.length - 1) return []
+  const isEquality = (/^COMPARE_(EQUAL|IN)$/.test(type) || name.startsWith('~')) && !isUnderCondition
+  const role = /LESS|GREATER|BETWEEN/.test(type) ? 'order' : isEquality ? 'equals' : 'differs'
+  return operands.map(operand => [operand, { role, constants }])
+}
+
+function literalOf(node: Node): string | number | null {
+  const { kind, text } = child(node, 'literal')
+  return kind === 'NUMERIC' ? Number(text) : constantOf(node)
 }
 
 /** Returns the columns that a dotted name could mean. Up to three leading names may qualify the table. */
@@ -270,7 +332,11 @@ function starOf(star: Node, { tables, named }: Columns): Columns {
   const excluded = ((star['exclude_list'] ?? []) as string[]).map(folded)
   const shown = tables.filter(({ alias }) => relation === undefined || alias === folded(relation))
   // `user.*` stands for the fields of a struct.
-  if (relation !== undefined && shown.length === 0) for (const { use } of tables) use.paths.push([relation])
+  if (relation !== undefined && shown.length === 0)
+    for (const { use } of tables) {
+      use.paths.push([relation])
+      use.mentions.push(mentionOf([relation]))
+    }
   return { tables: shown.map(table => ({ ...table, except: [...table.except, ...excluded] })), named }
 }
 

@@ -12,14 +12,13 @@ import { isOwnName, messageColumns, namedColumns, pathText, withDescendants } fr
 import { decodeRows, idHeader, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
 import { JsonFields, document, pointerTo } from './json-fields.ts'
-import { ownNamesOf, siblingWarnings, spellingWarnings } from './other-columns.ts'
-import { cureOf, listText, rowsText } from './topic-view.ts'
-import type { FieldServices, TopicView } from './topic-view.ts'
-import { checkedRowsMax, missWarnings, unreadWarnings } from './values-as-bytes.ts'
+import { ownNamesOf, siblingLacks, siblingsOf, spellingLacks } from './other-columns.ts'
+import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
+import type { FieldServices, Findings, TopicView } from './topic-view.ts'
+import { checkedRowsMax, missLacks, unreadLacks } from './values-as-bytes.ts'
 
-export interface AddedFields {
+export interface AddedFields extends Findings {
   readonly columns: readonly string[]
-  readonly warnings: readonly string[]
   /** Describes the topic's messages and their fields. It is added to the error if no field has the wanted name. */
   readonly hint?: string
 }
@@ -125,14 +124,18 @@ async function addJson(job: Job, view: TopicView, names: readonly string[], inva
     `${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from the JSON in value` +
       `${invalid > 0 ? ` (values that are no JSON: ${invalid})` : ''}. ${adviceOf(view)}`,
   ]
+  const lacks: string[] = []
   for (const { taken, other } of json.otherSpellings.slice(0, 10)) {
     const has = (path: readonly string[]): string => `json_exists(${document}, ${pointerTo(path)})`
     const [[count]] = (
       await job.select(`SELECT count(*) FROM ${view.rows} WHERE ${view.filter} AND ${has(other)} AND NOT ${has(taken)}`, 1)
     ).rows as [[number]]
-    if (count > 0) warnings.push(`${pathText(taken)} is NULL in ${rowsText(count)} of ${view.topic} with the field ${pathText(other)}.`)
+    if (count > 0)
+      lacks.push(
+        `${pathText(taken)} is NULL in ${rowsText(count)} of ${view.topic} with the field ${pathText(other)}. With bayou.value.format=auto, the name stands for both.`,
+      )
   }
-  return { columns: added, warnings }
+  return { columns: added, warnings, lacks }
 }
 
 async function addDecoded(job: Job, view: TopicView, names: readonly string[], decoded: DecodedRows, kind: string): Promise<AddedFields> {
@@ -158,16 +161,24 @@ async function addDecoded(job: Job, view: TopicView, names: readonly string[], d
     roots,
     view.uses.map(use => ({ ...use, stars: [], rowNames: [] })),
   )
-  const own = { ...view, rows: decoded.rows, filter: 'true' }
+  const [own, all] = [{ ...view, rows: decoded.rows, filter: 'true' }, roots.flatMap(withDescendants)]
   return {
     columns: added,
-    warnings: [
-      `${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from decoding each value. ${adviceOf(view)}`,
-      ...unreadWarnings(view, decoded, added.map(identifier)),
-      ...missWarnings(view, named, decoded),
-      ...spellingWarnings(view, named),
-      ...(await siblingWarnings(job, own, named, roots.flatMap(withDescendants), [])),
-    ],
+    ...joinedFindings(
+      { warnings: [`${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from decoding each value. ${adviceOf(view)}`] },
+      unreadLacks(view, decoded, added.map(identifier)),
+      missLacks(view, named, decoded),
+      spellingLacks(view, named),
+      await siblingLacks(
+        job,
+        own,
+        siblingsOf(
+          named.flatMap(({ column }) => withDescendants(column)),
+          all,
+        ),
+        all,
+      ),
+    ),
   }
 }
 

@@ -1,12 +1,15 @@
 /**
- * Runs a statement that may name fields of messages, so that its answer is either right or has a warning about what it lacks (docs/SQL.md).
- * Users know the fields of their messages better than the columns of their table.
+ * Runs a statement that may name fields of messages, so that its answer is either right or says what it lacks (docs/SQL.md). Users
+ * know the fields of their messages better than the columns of their table.
  */
-import { isTyped } from '../../../storage/delta/typing.ts'
+import type { TableFile } from '../../../storage/delta/table-file.ts'
+import { isTyped, stalenessUnder, typingOf } from '../../../storage/delta/typing.ts'
+import { formatHash } from '../../../storage/values/auto/marks.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { fileColumn } from '../calls.ts'
 import type { Inspection } from '../calls.ts'
 import { SqlError } from '../errors.ts'
+import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
@@ -16,15 +19,17 @@ import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn,
 import type { Column, NamedColumn } from './columns.ts'
 import { limitHints } from './fields-beyond-limit.ts'
 import { unionPairs } from './former-unions.ts'
-import type { ColumnPair } from './former-unions.ts'
-import { columnNameHints, escapeWarnings, hiddenFieldWarnings, keyWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
-import { hasFirstValues, parsedValueWarnings, withLastValues } from './repeated-fields.ts'
-import { changeWarnings, changesOf, groupsOf } from './schema-history.ts'
+import { ambiguityLacks, columnNameHints, escapeLacks, keyLacks, siblingLacks, siblingsOf, spellingLacks } from './other-columns.ts'
+import { hasFirstValues, parsedValueLacks, withLastValues } from './repeated-fields.ts'
+import { suggestionsFor } from './rewordings.ts'
+import { changeLacks, changesOf, groupsOf } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { textOrderWarnings } from './text-order.ts'
-import { cureOf, listText, rowsText } from './topic-view.ts'
-import type { FieldServices, TopicView } from './topic-view.ts'
-import { asBytesWarnings } from './values-as-bytes.ts'
+import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
+import type { FieldServices, Findings, TopicView } from './topic-view.ts'
+import { asBytesLacks } from './values-as-bytes.ts'
+import { pathIn, wholeFieldsOf, withWholeFields } from './whole-fields.ts'
+import type { WholeField } from './whole-fields.ts'
 
 export interface FieldParts {
   readonly job: Job
@@ -35,14 +40,16 @@ export interface FieldParts {
   readonly views: readonly TopicView[]
   readonly inspection: Inspection
   readonly services: FieldServices
-  /** New warnings are appended to this list. */
-  readonly warnings: string[]
-  /** Gets the codes of these warnings. */
-  readonly warningCodes: Set<WarningCode>
 }
 
-/** The kinds of warnings on which a caller decides. `first-value`: the statement saw the first value of a repeated field. */
-export type WarningCode = 'first-value'
+export interface Checked<T> {
+  readonly result: T
+  readonly lacks: readonly string[]
+  readonly warnings: readonly string[]
+  readonly suggestions: Suggestion[]
+  /** The topics whose running backfill may remove some of the lacks. */
+  readonly backfilled: readonly string[]
+}
 
 const UNKNOWN_NAME =
   /^Binder Error: .*(Referenced (column|table) .* not found|does not have a column|does not exist on|before it is defined|Could not find key)/
@@ -51,15 +58,25 @@ const UNKNOWN_NAME =
  * Runs `select`. Values are parsed only if the statement fails without their fields, or if DuckDB might silently resolve a field's name to
  * something else.
  */
-export async function withMessageFields<T>(parts: FieldParts, select: () => Promise<T>): Promise<T> {
-  const { job, inspection, services, warnings } = parts
+export async function withMessageFields<T>(parts: FieldParts, select: () => Promise<T>): Promise<Checked<T>> {
+  const { job, sql, inspection, services } = parts
+  const found: Findings[] = []
   const views: TopicView[] = []
   for (const view of parts.views) {
     const isKept = parts.keepsFirstValues || !hasFirstValues(view) || namedIn(view).length === 0
-    const mended = isKept ? { view, warnings: [] } : await withLastValues(job, view, services)
+    const mended = isKept ? { view, lacks: [] } : await withLastValues(job, view, services)
     views.push(mended.view)
-    warnings.push(...mended.warnings)
-    if (mended.warnings.length > 0) parts.warningCodes.add('first-value')
+    found.push({ lacks: mended.lacks })
+  }
+  const whole = new Map<TopicView, readonly WholeField[]>()
+  const show = async (view: TopicView, fields: readonly WholeField[]): Promise<void> => {
+    if (fields.length + (whole.get(view)?.length ?? 0) > 0)
+      await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${withWholeFields(view.select, fields)}`)
+    whole.set(view, fields)
+  }
+  for (const view of views) {
+    const all = messageColumns(view.table.fields).flatMap(withDescendants)
+    await show(view, wholeFieldsOf(view, namedIn(view, all), all))
   }
   const added = new Map<TopicView, AddedFields>()
   const ofBytes = views.filter(storesBytes)
@@ -76,6 +93,12 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
     try {
       return await select()
     } catch (error) {
+      for (const [view, fields] of error instanceof SqlError ? whole : []) {
+        const fitting = fields.filter(({ misfitText }) => !(error as SqlError).message.includes(misfitText))
+        if (fitting.length === fields.length) continue
+        await show(view, fitting)
+        return await run()
+      }
       if (!(error instanceof SqlError && UNKNOWN_NAME.test(error.message))) throw withTypeHint(error, views)
       const remedy = remedies.shift()
       if (remedy === undefined) throw new SqlError('invalid', error.message, unknownNameHint(parts, added, error.message))
@@ -85,8 +108,19 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
   }
   await add([...inspection.unsureNames, ...ofBytes.flatMap(({ uses }) => uses.flatMap(({ rowNames }) => rowNames))], unfiltered)
   const result = await run()
-  for (const view of views) warnings.push(...(added.get(view)?.warnings ?? []), ...(await checked(parts, view, added.get(view))))
-  return result
+  const backfilled: string[] = []
+  for (const view of views) {
+    const joined = whole.get(view)!.map(({ path }) => path.join('\0'))
+    const isOpen = (column: Column): boolean => !joined.includes(pathIn(view, column)?.join('\0') ?? '')
+    const ofText = await textLacks(parts, view, added.get(view), isOpen)
+    const ofColumns = await columnLacks(parts, view, isOpen)
+    found.push(added.get(view) ?? {}, ofText, ofColumns)
+    const { files = 0, problem } = view.progress ?? {}
+    if (ofColumns.lacks.length > 0 && files > 0 && problem === undefined) backfilled.push(view.topic)
+  }
+  const { lacks, warnings, choices } = joinedFindings(...found)
+  if (choices.length > 0) for (const view of views) await show(view, [])
+  return { result, lacks, warnings, backfilled, suggestions: await suggestionsFor(job, sql, choices) }
 }
 
 function storesBytes({ hasRecords, table }: TopicView): boolean {
@@ -128,69 +162,108 @@ function namedIn({ table, roots, uses }: TopicView, all = messageColumns(table.f
   return roots.flatMap(root => namedColumns(columnsIn(root), uses))
 }
 
-/** Runs the checks of a view and returns their warnings. A check that fails becomes a warning, and does not fail the query. */
-async function checked(parts: FieldParts, view: TopicView, added: AddedFields | undefined): Promise<string[]> {
-  const { job, sql, renamed, inspection, services } = parts
-  const warnings: string[] = []
-  const check = async (what: string, find: () => Promise<string[]>): Promise<void> => {
-    await job.pauseFor(view.table)
-    try {
-      warnings.push(...(await find()))
-    } catch (error) {
-      if (!(error instanceof SqlError) || job.signal.aborted) throw error
-      warnings.push(`${what} of ${view.topic} could not be checked, so the result may lack values: ${error.message.split('\n')[0]}`)
-    }
+/** Returns the columns that the statement computes with. Inside the lists and structs that it takes, only its words tell. */
+function writtenIn(sql: string, { uses }: TopicView, named: readonly NamedColumn[]): Column[] {
+  const words = new Set(folded(sql.replaceAll(/'[^']*'(?!\s*\])/g, ' ')).split(/[^\p{L}\p{N}_]+/u))
+  const hasPaths = uses.some(({ paths }) => paths.length > 0)
+  const written = named.flatMap(({ column, spelled }) =>
+    spelled === null && hasPaths
+      ? []
+      : withDescendants(column).filter(one => (one === column && spelled !== null) || words.has(folded(one.names.at(-1)!))),
+  )
+  return [...new Set(written)]
+}
+
+/** Runs a check. If it fails, the result may lack anything. */
+async function check({ job }: FieldParts, view: TopicView, what: string, find: () => Promise<Findings>): Promise<Findings> {
+  await job.pauseFor(view.table)
+  try {
+    return await find()
+  } catch (error) {
+    if (!(error instanceof SqlError) || job.signal.aborted) throw error
+    const why = error.message.split('\n')[0]!
+    return { lacks: [`${what} of ${view.topic} could not be checked, so the result may lack values: ${why}. ${error.hint ?? ''}`] }
   }
-  if (view.filter === 'false' || view.table.files.length === 0) return []
-  await check('The order of texts', () => textOrderWarnings(job, view, added?.columns ?? []))
-  if (inspection.parsesValue && view.hasRecords && view.uses.some(({ decoded }) => decoded.map(folded).includes('value')))
-    await check('The repeated fields', async () => {
-      const found = await parsedValueWarnings(job, view, sql, inspection.jsonNames)
-      if (found.length > 0) parts.warningCodes.add('first-value')
-      return found
-    })
+}
+
+/** Finds what the statement asks in a way that SQL misunderstands. `isOpen` is false for a column that stands for all of its field. */
+async function textLacks(
+  parts: FieldParts,
+  view: TopicView,
+  added: AddedFields | undefined,
+  isOpen: (column: Column) => boolean,
+): Promise<Findings> {
+  const { job, sql, renamed, inspection, services } = parts
+  if (view.filter === 'false' || view.table.files.length === 0) return {}
+  const ofOrder = await check(parts, view, 'The order of texts', async () => ({
+    warnings: await textOrderWarnings(job, view, added?.columns ?? []),
+  }))
+  const found: Findings[] = [{ warnings: joinedFindings(ofOrder).warnings }]
+  const decodesValue = view.uses.some(({ decoded }) => decoded.map(folded).includes('value'))
+  if (inspection.parsesValue && view.hasRecords && decodesValue)
+    found.push(
+      await check(parts, view, 'The repeated fields', async () => ({
+        lacks: await parsedValueLacks(job, view, sql, inspection.jsonNames),
+      })),
+    )
   if (view.hasRecords && inspection.castToText.length > 0)
-    await check('The bytes', async () => escapeWarnings(job, view, await job.bytesAmong(inspection.castToText, renamed)))
-  if (view.roots.length === 0) return warnings
-
-  const top = messageColumns(view.table.fields)
-  const all = top.flatMap(withDescendants)
-  const named = namedIn(view, all)
-  const isParsed = (added?.columns.length ?? 0) > 0 || view.uses.some(({ decoded }) => decoded.map(folded).includes('value'))
-  await check('The names', async () => [
-    ...hiddenFieldWarnings(
-      view,
-      storesBytes(view) ? await hiddenColumns(job, view, isParsed, services) : top.map(({ names }) => names[0]!),
+    found.push(
+      await check(parts, view, 'The bytes', async () => escapeLacks(job, view, await job.bytesAmong(inspection.castToText, renamed))),
+    )
+  const isParsed = (added?.columns.length ?? 0) > 0 || decodesValue
+  const top = messageColumns(view.table.fields).map(({ names }) => names[0]!)
+  found.push(
+    await check(parts, view, 'The names', async () =>
+      ambiguityLacks(view, storesBytes(view) ? await hiddenColumns(job, view, isParsed, services) : top),
     ),
-    ...spellingWarnings(view, named),
-    ...untypedWarnings(view),
-    ...(view.hasRecords ? await keyWarnings(job, view) : []),
-  ])
-  if (named.length === 0) return warnings
+    spellingLacks(
+      view,
+      namedIn(view).filter(({ column }) => isOpen(column)),
+    ),
+  )
+  return joinedFindings(...found)
+}
 
-  const before = warnings.length
+/** Finds the values that the columns of the statement lack. */
+async function columnLacks(
+  parts: FieldParts,
+  view: TopicView,
+  isOpen: (column: Column) => boolean,
+): Promise<Required<Findings>> {
+  const { job, sql, services } = parts
+  if (view.filter === 'false' || view.table.files.length === 0 || view.roots.length === 0) return joinedFindings()
+  const found: Findings[] = [{ lacks: untypedLacks(view) }]
+  const add = async (what: string, find: () => Promise<Findings>): Promise<void> => void found.push(await check(parts, view, what, find))
+  const hasLacks = (): boolean => joinedFindings(...found).lacks.length > 0
+  if (view.hasRecords) await add('The keys', () => keyLacks(job, view))
+  const all = messageColumns(view.table.fields).flatMap(withDescendants)
+  const named = namedIn(view, all)
+  if (named.length === 0) return joinedFindings(...found)
+
+  const used = [...new Set(named.flatMap(({ column }) => withDescendants(column)))]
+  const written = writtenIn(sql, view, named)
   const stale = staleRowsOf(view)
   let changes: readonly SchemaChange[] = []
-  await check('The schemas', async () => {
+  await add('The schemas', async () => {
     const groups = stale === null || view.values?.format === 'json' ? [] : await groupsOf(job, { ...view, filter: stale })
     changes = await changesOf(job, view, groups, all, services.schemas)
-    return changeWarnings(view, changes, [...new Set(named.flatMap(({ column }) => withDescendants(column)))])
+    return changeLacks(view, changes, used)
   })
-  let ofUnions: readonly ColumnPair[] = []
-  await check('The unions', async () => {
-    ofUnions = await unionPairs(job, view, named, all, services.layouts)
-    return []
+  await add('The columns', async () => {
+    const ofUnions = await unionPairs(job, view, named, all, services.layouts)
+    const unseen = ofUnions.filter(({ column, other }) => written.includes(column) || !used.includes(other))
+    return await siblingLacks(job, view, [...siblingsOf(written, all, changes, isOpen), ...unseen], all)
   })
-  await check('The columns', () => siblingWarnings(job, view, named, all, changes, ofUnions))
-  await check('The values', () => asBytesWarnings(job, view, named, services))
-  if (stale !== null && view.progress !== null && warnings.length === before)
-    await check('The rows', () => staleWarnings(job, view, stale, named))
-  if (warnings.length === before) warnings.push(...stoppedWarnings(view, named))
-  return warnings.map(warning => warning.trim())
+  await add('The values', () => asBytesLacks(job, view, named, services))
+  const ofOtherFormat = view.progress === null ? null : staleRowsOf(view, hasOtherFormat(view))
+  if (ofOtherFormat !== null && !hasLacks())
+    await add('The rows', async () => ({ lacks: await staleLacks(job, view, ofOtherFormat, named) }))
+  if (!hasLacks()) found.push({ lacks: stoppedLacks(view, named) })
+  return joinedFindings(...found)
 }
 
 /** After the format has changed from `bytes` to `auto`, `*` lacks all fields until the first file has columns. */
-function untypedWarnings(view: TopicView): string[] {
+function untypedLacks(view: TopicView): string[] {
   const isWaiting = storesBytes(view) && view.progress !== null && view.progress.files > 0
   if (!isWaiting || view.uses.every(({ stars }) => stars.length === 0)) return []
   return [`${view.topic} has no columns for the fields of its messages yet, so they are only in value. ${cureOf(view)}`]
@@ -200,19 +273,25 @@ function untypedWarnings(view: TopicView): string[] {
  * Returns a SQL condition for the rows whose columns may come from an earlier format or schema; null if there are none. With `auto`, the
  * Delta log says which files have such rows.
  */
-function staleRowsOf({ progress, table, filter }: TopicView): string | null {
+function staleRowsOf({ progress, table, filter }: TopicView, counts = (_: TableFile): boolean => true): string | null {
   if (progress === null) return filter
-  const stale = new Set(progress.stale.filter(isTyped))
+  const stale = new Set(progress.stale.filter(isTyped).filter(counts))
   if (stale.size === 0) return null
   const indexes = table.files.flatMap((file, index) => (stale.has(file) ? index : []))
   return indexes.length === 0 ? null : `${filter} AND ${fileColumn} IN (${indexes.join(', ')})`
 }
 
+/** Tells the files that are stale for another reason than a change of their schemas, which says exactly what they lack. */
+function hasOtherFormat({ table, values }: TopicView): (file: TableFile) => boolean {
+  const typing = typingOf(table.state!.metadata)
+  return typing?.format === formatHash(values) ? stalenessUnder({ ...typing, expected: {} }) : () => true
+}
+
 /**
- * Warns of gaps in older rows that no other check sees, such as the fields of Kafka Connect's envelope, which `auto` takes out of
+ * Finds gaps in older rows that no other check sees, such as the fields of Kafka Connect's envelope, which `auto` takes out of
  * `payload`.
  */
-async function staleWarnings(job: Job, view: TopicView, stale: string, named: readonly NamedColumn[]): Promise<string[]> {
+async function staleLacks(job: Job, view: TopicView, stale: string, named: readonly NamedColumn[]): Promise<string[]> {
   const isWide = leavesOf(named.map(({ column }) => column)).length > NARROW_FIELDS_MAX
   const lacks = isWide ? 'true' : named.map(({ column }) => `${valuesIn([column], 't')} = 0`).join(' OR ')
   const sql = `SELECT count(*) FROM ${view.rows} t WHERE ${stale} AND ${identifier(templateColumn)} IS NOT NULL AND (${lacks})`
@@ -224,7 +303,7 @@ async function staleWarnings(job: Job, view: TopicView, stale: string, named: re
 }
 
 /** A column that waits for a backfill which has stopped lacks values permanently, even in rows that no check can read. */
-function stoppedWarnings(view: TopicView, named: readonly NamedColumn[]): string[] {
+function stoppedLacks(view: TopicView, named: readonly NamedColumn[]): string[] {
   const changing = view.progress?.problem === undefined ? [] : view.progress.changing
   const names = named.map(({ column }) => column.names)
   const waiting = names.filter(path => changing.some(name => `${name}.`.startsWith(`${path.join('.')}.`)))

@@ -29,7 +29,9 @@ export async function withMessagesOfKeys(job: Job, view: TopicView, records: str
   const gone = `SELECT count(*) FROM (${view.select}) ANTI JOIN ${messages} WHERE "value" IS NULL AND ${view.filter}`
   const [[count]] = (await job.select(gone, 1)).rows as [[number]]
   if (count > 0)
-    lacks.push(`"value" is NULL in ${rowsText(count)} of current.${view.topic}, whose records have left the topic. Name the fields instead.`)
+    lacks.push(
+      `"value" is NULL in ${rowsText(count)} of current.${view.topic}, whose records have left the topic. Name the fields instead.`,
+    )
   const value = `coalesce(c."value", ${messageColumn}) AS "value"`
   return { ...view, select: `SELECT c.* REPLACE (${value}) FROM (${view.select}) c LEFT JOIN ${messages}` }
 }

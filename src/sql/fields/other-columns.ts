@@ -1,50 +1,96 @@
-/** Warns if the values of a field are in another column than the one that a statement names. */
+/** Finds that the values of a field are in another column than the one that a statement names. */
+import { typingProgress } from '../../../storage/delta/typing-progress.ts'
 import { columnName, fieldName, keyColumn } from '../../../storage/values/value-fields.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
-import { doubtfulNames, isKeyStruct, messageColumns, pathText, startsWith, twinsOf, valuesIn, withDescendants } from './columns.ts'
+import {
+  doubtfulNames,
+  isKeyStruct,
+  messageColumns,
+  pathText,
+  recordAlias,
+  startsWith,
+  twinsOf,
+  valuesIn,
+  withDescendants,
+} from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
 import type { ColumnPair } from './former-unions.ts'
+import { asOfRecord, reworded } from './rewordings.ts'
+import type { Rewording } from './rewordings.ts'
 import type { SchemaChange } from './schema-change.ts'
-import { cureOf, listText, rowsText } from './topic-view.ts'
-import type { TopicView } from './topic-view.ts'
+import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
+import type { Findings, TopicView } from './topic-view.ts'
+import { isMain, isNumeric, mayBeUnion, mentionsOf, pathIn, scalarTypeOf, takesText } from './whole-fields.ts'
 
 /**
- * A field has several columns after a change of its type or name, and if names differ only in case. `all` has the columns of the table, at
- * any depth. `ofUnions` are further pairs to check.
+ * A field has several columns after a change of its type or name, and if names differ only in case. Pairs each `written` column with those
+ * that the statement leaves out. `all` has the columns of the table, at any depth. `isOpen` is false if the view has joined the twins.
  */
-export async function siblingWarnings(
-  job: Job,
-  view: TopicView,
-  named: readonly NamedColumn[],
+export function siblingsOf(
+  written: readonly Column[],
   all: readonly Column[],
-  changes: readonly SchemaChange[],
-  ofUnions: readonly ColumnPair[] = [],
-): Promise<string[]> {
-  const spelled = new Set(named.flatMap(one => (one.spelled === null ? [] : [one.column])))
-  const used = new Set(named.flatMap(({ column }) => withDescendants(column)))
-  const siblings = [...used].flatMap((column): ColumnPair[] => {
-    const others = new Set([...twinsOf(column, all), ...renamedFrom(column, changes, all)])
-    // A statement that names both columns needs no warning. One that gets both through a `*` or a struct is warned once per pair.
-    const isKnown = (other: Column): boolean =>
-      spelled.has(column) ? spelled.has(other) : spelled.has(other) || (used.has(other) && all.indexOf(other) < all.indexOf(column))
-    return [...others].filter(other => other !== column && !isKnown(other)).map(other => ({ column, other }))
+  changes: readonly SchemaChange[] = [],
+  isOpen = (_: Column): boolean => true,
+): ColumnPair[] {
+  return written.flatMap(column => {
+    const twins = twinsOf(column, all)
+    const renamed = renamedFrom(column, changes, all).filter(other => !twins.includes(other))
+    const others = [...(isMain(column) && isOpen(column) ? twins : []), ...renamed]
+    return others.filter(other => !written.includes(other)).map(other => ({ column, other }))
   })
-  const pairs = [...siblings, ...ofUnions]
-  if (pairs.length === 0) return []
+}
+
+/** Finds the rows that have a value only in the other column of a pair. */
+export async function siblingLacks(job: Job, view: TopicView, pairs: readonly ColumnPair[], all: readonly Column[]): Promise<Findings> {
+  if (pairs.length === 0) return {}
   const counts = pairs.map(
     ({ column, other, isBranch }) =>
       `count(*) FILTER (${isBranch ? '' : `${valuesIn([column], 't')} = 0 AND `}${valuesIn([asWhole(other)], 't')} > 0)`,
   )
   const [row] = (await job.select(`SELECT ${counts.join(', ')} FROM ${view.rows} t WHERE ${view.filter}`, 1, 'covered')).rows as [number[]]
-  const lacks = pairs.flatMap(({ column, other }, at) =>
-    row[at] === 0 ? [] : `${pathText(column.names)}: ${rowsText(row[at]!)} in ${pathText(other.names)}`,
-  )
-  if (lacks.length === 0) return []
-  const hasChanged = pairs.some(({ column, other }, at) => row[at] !== 0 && !differsInSpelling(column, other))
+  const found = pairs.flatMap((pair, at) => (row[at] === 0 ? [] : { ...pair, rows: row[at]! }))
+  if (found.length === 0) return {}
+  const places = found.map(({ column, other, rows }) => `${pathText(column.names)}: ${rowsText(rows)} in ${pathText(other.names)}`)
+  const hasChanged = found.some(({ column, other }) => !differsInSpelling(column, other))
+  return {
+    lacks: [
+      `Rows of ${view.topic} have a field in another column, because its type, name or spelling differs (${listText(places)}). ` +
+        `Name both, as in coalesce. ${hasChanged ? cureOf(view) : ''}`,
+    ],
+    choices: Array.from(
+      Map.groupBy(found, ({ column }) => column),
+      ([column, some]) =>
+        waysToRead(
+          view,
+          column,
+          some.map(({ other }) => other),
+          all,
+        ),
+    ),
+  }
+}
+
+/** A cast sees all columns of a field (`whole-fields.ts`), but not those of its other names. */
+function waysToRead(view: TopicView, column: Column, others: readonly Column[], all: readonly Column[]): Rewording[] {
+  const [path, ...otherPaths] = [column, ...others].map(one => pathIn(view, one))
+  if (path == null || !otherPaths.every(one => one !== null)) return []
+  const [name, own, mentions] = [pathText(path), scalarTypeOf(column), mentionsOf(view, path)]
+  if (others.every(other => scalarTypeOf(other) === own) && !mayBeUnion(view, [column, ...others])) {
+    const label = `Read ${[path, ...otherPaths].map(pathText).join(' and ')} as one`
+    return [reworded(label, mentions, nameOf => `coalesce(${[path, ...otherPaths].map(nameOf).join(', ')})`)]
+  }
+  const twins = twinsOf(column, all)
+  if (!others.every(other => twins.includes(other)) || mayBeUnion(view, twins)) return []
+  const types = twins.map(scalarTypeOf)
+  const unfit = mentions.filter(mention => !takesText(mention, types))
+  const type = types.some(isNumeric) ? 'DOUBLE' : own
+  const hasNumbers = unfit.some(({ constants }) => constants.some(constant => typeof constant === 'number'))
   return [
-    `Rows of ${view.topic} have a field in another column, because its type, name or spelling differs (${listText(lacks)}). ` +
-      `coalesce reads both. ${hasChanged ? cureOf(view) : ''}`.trim(),
+    ...(type === '' || type === 'VARCHAR'
+      ? []
+      : [reworded(`Ignore the values of ${name} that are no ${type}`, unfit, nameOf => `TRY_CAST(${nameOf(path)} AS ${type})`)]),
+    ...(hasNumbers ? [] : [reworded(`Read ${name} as text`, unfit, nameOf => `${nameOf(path)}::VARCHAR`)]),
   ]
 }
 
@@ -69,13 +115,22 @@ function renamedFrom({ fields }: Column, changes: readonly SchemaChange[], all: 
   return all.filter(other => other.fields.length === fields.length && paths.some(path => startsWith(other.fields, path)))
 }
 
-/** Warns if the statement spells the field `"T"` but, since DuckDB ignores case, gets the column of the field `t`. */
-export function spellingWarnings({ topic }: TopicView, named: readonly NamedColumn[]): string[] {
-  return named.flatMap(({ column, spelled }) => {
-    const meant = column.fields.at(-1) === spelled ? undefined : column.around.find(({ fields }) => fields.at(-1) === spelled)
-    if (meant === undefined) return []
-    return `${identifier(spelled!)} of ${topic} is the column of the field ${pathText(column.fields)}. The field ${pathText(meant.fields)} is in ${pathText(meant.names)}.`
-  })
+/** Finds that the statement spells the field `"T"` but, since DuckDB ignores case, gets the column of the field `t`. */
+export function spellingLacks(view: TopicView, named: readonly NamedColumn[]): Findings {
+  return joinedFindings(
+    ...named.map(({ column, spelled }): Findings => {
+      const meant = column.fields.at(-1) === spelled ? undefined : column.around.find(({ fields }) => fields.at(-1) === spelled)
+      if (meant === undefined) return {}
+      const [path, other] = [pathIn(view, column), pathIn(view, meant)]
+      const mentions = path === null ? [] : mentionsOf(view, path).filter(mention => mention.path.at(-1) === spelled)
+      return {
+        lacks: [
+          `${identifier(spelled!)} of ${view.topic} is the column of the field ${pathText(column.fields)}. The field ${pathText(meant.fields)} is in ${pathText(meant.names)}.`,
+        ],
+        choices: other === null ? [] : [[reworded(`Use the field ${pathText(meant.fields)}`, mentions, nameOf => nameOf(other))]],
+      }
+    }),
+  )
 }
 
 /**
@@ -91,46 +146,63 @@ export function columnNameHints({ topic, table }: TopicView, names: readonly str
 }
 
 /** Returns the names of a record's own columns that the statement uses but may have meant as fields of the messages. */
-export function ownNamesOf({ uses, hasRecords }: TopicView): string[] {
+export function ownNamesOf({ uses, hasRecords, writtenNames }: TopicView): string[] {
   const [paths, decoded] = [uses.flatMap(use => use.paths), uses.flatMap(use => use.decoded)]
-  return hasRecords ? doubtfulNames(paths, decoded) : []
+  return hasRecords ? doubtfulNames(paths, decoded).filter(name => writtenNames?.map(folded).includes(name) ?? true) : []
 }
 
 /**
- * Warns if a record's own column hides a message field of the same name. `columns` are the columns that the fields of the messages have, or
- * would have.
+ * Finds the names that are those of a record's own column and of a message field. `columns` are the columns that the fields of the messages
+ * have, or would have.
  */
-export function hiddenFieldWarnings(view: TopicView, columns: readonly string[]): string[] {
+export function ambiguityLacks(view: TopicView, columns: readonly string[]): Findings {
   const names = ownNamesOf(view)
-  return columns
-    .filter(column => fieldName(column) !== column && names.includes(folded(fieldName(column))))
-    .map(column => {
+  const hidden = columns.filter(column => fieldName(column) !== column && names.includes(folded(fieldName(column))))
+  if (hidden.length === 0) return {}
+  const own = [...new Set(hidden.map(column => folded(fieldName(column))))]
+  const mentions = view.uses.flatMap(use => use.mentions)
+  const edits = own.flatMap(name => {
+    const column = hidden.find(one => folded(fieldName(one)) === name)!
+    const found = mentions.filter(({ path }) => folded(path[0]!) === name)
+    return found.flatMap(mention => reworded('', [mention], nameOf => nameOf([column, ...mention.path.slice(1)])).edits)
+  })
+  return {
+    lacks: hidden.map(column => {
       const field = identifier(fieldName(column))
-      return `${field} of ${view.topic} is that of the Kafka record. The field ${field} of the messages is ${identifier(column)}.`
-    })
+      return (
+        `${field} of ${view.topic} is ambiguous. The field ${field} of the messages is ${identifier(column)}. ` +
+        `That of the Kafka record is ${recordAlias}.${field}, with the table alias ${recordAlias}.`
+      )
+    }),
+    choices: [[{ label: `Use the ${own.join(' and ')} of the messages`, edits }, asOfRecord(view, own)]],
+  }
 }
 
-/** Warns that `keyFields` is NULL if the key was written before the key format was set. */
-export async function keyWarnings(job: Job, { topic, uses, table, rows, filter }: TopicView): Promise<string[]> {
-  if (!uses.some(({ paths }) => paths.some(([name]) => folded(name!) === folded(keyColumn))) || !table.fields.some(isKeyStruct)) return []
+/** Finds that `keyFields` is NULL. With `auto` and no pending backfill, such keys have no fields. */
+export async function keyLacks(job: Job, { topic, uses, table, rows, filter, values }: TopicView): Promise<Findings> {
+  if (!uses.some(({ paths }) => paths.some(([name]) => folded(name!) === folded(keyColumn))) || !table.fields.some(isKeyStruct)) return {}
   const sql = `SELECT count(*) FROM ${rows} WHERE ${filter} AND "key" IS NOT NULL AND ${identifier(keyColumn)} IS NULL`
   const [[untyped]] = (await job.select(sql, 1, 'covered')).rows as [[number]]
-  if (untyped === 0) return []
-  return [
+  if (untyped === 0) return {}
+  const text =
     `${identifier(keyColumn)} is NULL in ${rowsText(untyped)} of ${topic} with a key, which is older than the format of keys or does ` +
-      'not have it. With bayou.key.format=auto, older keys get their fields.',
-  ]
+    'not have it. With bayou.key.format=auto, older keys get their fields.'
+  return values?.keyFormat === 'auto' && typingProgress(table.state!, values)?.stale.length === 0 ? { warnings: [text] } : { lacks: [text] }
 }
 
-/** Warns if the statement casts `key` or `value` to text, and that escapes some of their bytes. `names` are those that it casts. */
-export async function escapeWarnings(job: Job, { topic, uses, name: rows, filter }: TopicView, names: readonly string[]): Promise<string[]> {
-  const warnings: string[] = []
-  for (const name of names.filter(one => uses.some(({ paths }) => paths.some(([first]) => folded(first!) === one)))) {
-    const escaped = `SELECT 1 FROM ${rows} WHERE ${filter} AND strlen("${name}"::VARCHAR) > octet_length("${name}") LIMIT 1`
-    if ((await job.select(escaped, 1, 'covered')).rowCount > 0)
-      warnings.push(
-        String.raw`A cast of "${name}" of ${topic} to text turns Köln into K\xC3\xB6ln and a quote into \x22. decode(${name}) is the text.`,
-      )
+/** Finds that a cast of `key` or `value` to text escapes some characters. `names` are those that the statement casts. */
+export async function escapeLacks(job: Job, view: TopicView, names: readonly string[]): Promise<Findings> {
+  const found: Findings[] = []
+  for (const name of names.filter(one => view.uses.some(({ paths }) => paths.some(([first]) => folded(first!) === one)))) {
+    const escaped = `SELECT 1 FROM ${view.name} WHERE ${view.filter} AND strlen("${name}"::VARCHAR) > octet_length("${name}") LIMIT 1`
+    if ((await job.select(escaped, 1, 'covered')).rowCount === 0) continue
+    const casts = mentionsOf(view, [name]).filter(({ isText }) => isText)
+    found.push({
+      lacks: [
+        String.raw`A cast of "${name}" of ${view.topic} to text turns Köln into K\xC3\xB6ln and a quote into \x22. decode(${name}) is the text.`,
+      ],
+      choices: [[reworded(`Read the ${name} as UTF-8`, casts, nameOf => `decode(${nameOf([name])}, 'replace')`)]],
+    })
   }
-  return warnings
+  return joinedFindings(...found)
 }

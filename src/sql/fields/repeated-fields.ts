@@ -1,6 +1,6 @@
 /**
  * Of a field that an object has twice, consumers take the last value. DuckDB's JSON functions take the first, and so did the columns that
- * releases before 0.8.0 wrote. This gives a statement the last value, or else warns.
+ * releases before 0.8.0 wrote. This gives a statement the last value, or else finds a lack.
  */
 import { hasRepeatedFields } from '../../../storage/delta/column-flaws.ts'
 import type { TableFile } from '../../../storage/delta/table-file.ts'
@@ -33,31 +33,31 @@ export function hasFirstValues({ table, filter }: TopicView): boolean {
 
 /**
  * Types the messages whose columns may have first values again, and redefines the view with the result. The rows are chosen by the marks of
- * their files, and never by the columns in doubt. Returns a warning instead if they are too many.
+ * their files, and never by the columns in doubt. Returns a lack instead if they are too many.
  */
-export async function withLastValues(job: Job, view: TopicView, services: FieldServices): Promise<{ view: TopicView; warnings: string[] }> {
+export async function withLastValues(job: Job, view: TopicView, services: FieldServices): Promise<{ view: TopicView; lacks: string[] }> {
   const { topic, table, selectFrom } = view
   const mark = lackMark({ reason: 'repeated' })
   const isDoubted = (file: TableFile): boolean => valuesOf(file) > 0 && (parseMarks(file.marks).includes(mark) || !hasFullMarks(file))
   const files = table.files.filter(isDoubted)
-  if (selectFrom !== undefined && files.length === 0) return { view, warnings: [] }
+  if (selectFrom !== undefined && files.length === 0) return { view, lacks: [] }
   const limit = checkedRowsMax(files)
   try {
     const indexes = table.files.flatMap((file, index) => (isDoubted(file) ? index : []))
     const mended = selectFrom && (await typedAgain(job, view, indexes, limit, services))
-    if (mended === view.rows) return { view, warnings: [] }
+    if (mended === view.rows) return { view, lacks: [] }
     if (mended !== undefined) {
       await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${selectFrom!(mended)}`)
-      return { view: { ...view, rows: mended, select: selectFrom!(mended) }, warnings: [] }
+      return { view: { ...view, rows: mended, select: selectFrom!(mended) }, lacks: [] }
     }
   } catch (error) {
-    // The statement itself may still be within the limits, and gets the warning.
+    // The statement itself may still be within the limits, and gets the lack.
     if (!(error instanceof SqlError) || job.signal.aborted) throw error
   }
   const remedy = selectFrom === undefined ? '' : ` A range of timestamp or "offset" with at most ${limit} of them gets the last values.`
   return {
     view,
-    warnings: [`Rows that an older release wrote to ${topic} may have ${firstValueWords}, where consumers take the last.${remedy}`],
+    lacks: [`Rows that an older release wrote to ${topic} may have ${firstValueWords}, where consumers take the last.${remedy}`],
   }
 }
 
@@ -127,10 +127,10 @@ function lastValueOf(column: Column, repeated: ReadonlySet<string>): string {
 }
 
 /**
- * Warns a statement that applies JSON functions to `value` if messages repeat one of its `names`. If these are not known, each name counts
+ * For a statement that applies JSON functions to `value`, finds messages that repeat one of its `names`. If these are not known, each name counts
  * whose words the statement has (ADR 204).
  */
-export async function parsedValueWarnings(job: Job, view: TopicView, sql: string, names: readonly string[] | null): Promise<string[]> {
+export async function parsedValueLacks(job: Job, view: TopicView, sql: string, names: readonly string[] | null): Promise<string[]> {
   const { topic, rows, filter } = view
   const texts = `(SELECT "value", decode("value", 'replace') AS text FROM ${rows} WHERE ${filter})`
   // LIKE is fast only without the wildcard `_`.

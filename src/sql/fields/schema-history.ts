@@ -1,5 +1,5 @@
 /**
- * Warns of what the schemas of a topic's rows say and its columns do not: a renamed field, a default that older rows lack, another unit, or
+ * Finds what the schemas of a topic's rows say and its columns do not: a renamed field, a default that older rows lack, another unit, or
  * types of events that look alike. The templates of the rows name their schemas.
  */
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
@@ -16,7 +16,7 @@ import type { Column } from './columns.ts'
 import { idHeader } from './decoded-rows.ts'
 import type { SchemaChange, WrittenRows } from './schema-change.ts'
 import { cureOf, listText, rowsText } from './topic-view.ts'
-import type { TopicView } from './topic-view.ts'
+import type { Findings, TopicView } from './topic-view.ts'
 
 interface Group {
   readonly ref: SchemaRef | null
@@ -104,10 +104,10 @@ async function schemasOf(groups: readonly Group[], subject: string | undefined, 
 }
 
 /** `used`: the columns that the statement names, with all that are inside them. */
-export function changeWarnings(view: TopicView, changes: readonly SchemaChange[], used: readonly Column[]): string[] {
-  const warnings: string[] = []
-  const say = (text: string, items: readonly string[]): void => {
-    if (items.length > 0) warnings.push(`${text.replace('…', () => listText([...new Set(items)]))} ${cureOf(view)}`)
+export function changeLacks(view: TopicView, changes: readonly SchemaChange[], used: readonly Column[]): Findings {
+  const [lacks, warnings]: [string[], string[]] = [[], []]
+  const say = (text: string, items: readonly string[], list = lacks): void => {
+    if (items.length > 0) list.push(`${text.replace('…', () => listText([...new Set(items)]))} ${cureOf(view)}`)
   }
   const about = (kind: 'unit' | 'symbol' | 'type', column: Column | null) =>
     changes.flatMap(change => (change.kind === kind && isPath(change.path, column?.fields ?? []) ? [change] : []))
@@ -115,9 +115,11 @@ export function changeWarnings(view: TopicView, changes: readonly SchemaChange[]
     found.map(({ name, rows }) => `${name}: ${rowsText(rows)}`)
 
   const missing = used.flatMap(column => {
-    const lacks = changes.filter(({ kind, path }) => kind === 'missing' && startsWith(column.fields, path))
-    const isOutermost = !used.some(other => other.children.includes(column) && lacks.some(({ path }) => path.length < column.fields.length))
-    const rows = lacks.reduce((sum, change) => sum + change.rows, 0)
+    const absent = changes.filter(({ kind, path }) => kind === 'missing' && startsWith(column.fields, path))
+    const isOutermost = !used.some(
+      other => other.children.includes(column) && absent.some(({ path }) => path.length < column.fields.length),
+    )
+    const rows = absent.reduce((sum, change) => sum + change.rows, 0)
     return rows > 0 && isOutermost ? [`${pathText(column.names)}: ${rowsText(rows)}`] : []
   })
   say(`Rows of ${view.topic} are older than a field, and have NULL where a consumer reads its default (…).`, missing)
@@ -130,13 +132,13 @@ export function changeWarnings(view: TopicView, changes: readonly SchemaChange[]
       /^(date|timestamp-(millis|micros))$/.test(unit) || unit.startsWith('decimal') !== isBinary
     const units = about('unit', column).filter(({ name }) => !hasOwnColumn(name))
     const name = `${pathText(column.names)} of ${view.topic}`.replaceAll('…', '...')
-    if (isBinary) say(`${name} has the bytes of numbers, which do not compare as the numbers do (…).`, counted(units))
+    if (isBinary) say(`${name} has the bytes of numbers, which do not compare as the numbers do (…).`, counted(units), warnings)
     else if (units.length > 1) say(`${name} has numbers in several units (…).`, counted(units))
   }
   const symbols = used.flatMap(column => counted(about('symbol', column)).map(text => `${pathText(column.names)} ${text}`))
   say(`Rows of ${view.topic} have symbols of an enum under their old names (…).`, symbols)
-  say(`No column of ${view.topic} tells its types of events apart, which have the same fields (…).`, counted(about('type', null)))
-  return warnings
+  say(`No column of ${view.topic} tells its types of events apart, which have the same fields (…).`, counted(about('type', null)), warnings)
+  return { lacks, warnings }
 }
 
 function isPath(a: readonly string[], b: readonly string[]): boolean {

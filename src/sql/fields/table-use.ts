@@ -4,6 +4,8 @@ export interface TableUse {
   readonly table: readonly string[]
   /** Names that may be columns of the table, each followed by the nested fields that the statement takes. */
   readonly paths: readonly (readonly string[])[]
+  /** Each place where it names one of `paths`. Empty if they are too many. */
+  readonly mentions: readonly Mention[]
   /** For each use of all columns, as by `*`, the names of those that are left out, with ASCII letters in lower case. */
   readonly stars: readonly (readonly string[])[]
   /** Names that stand for the whole row, unless the table has such a column. */
@@ -19,6 +21,24 @@ export interface TableUse {
   readonly isCompared: boolean
   /** A SQL condition on partition, offset and timestamp. Rows that fail it do not affect the result. */
   readonly filter: string | null
+}
+
+export interface Mention {
+  readonly path: readonly string[]
+  /** The names before `path`, which stand for the table. */
+  readonly table: readonly string[]
+  /**
+   * What happens to the value. `presence`: it is counted or tested for NULL. `equals`, `differs` and `order`: it is compared with
+   * `constants`. `value`: anything else.
+   */
+  readonly role: 'presence' | 'cast' | 'equals' | 'differs' | 'order' | 'value'
+  readonly constants: readonly (string | number)[]
+  /** Whether it is cast to text. */
+  readonly isText: boolean
+  /** Whether it is a whole select item, and so gives its name to a column. */
+  readonly isColumn: boolean
+  /** In the UTF-8 bytes of the statement. Null unless it is written as names with dots. */
+  readonly range: { readonly start: number; readonly end: number } | null
 }
 
 export interface Operand {

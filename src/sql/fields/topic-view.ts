@@ -11,9 +11,10 @@ import type { TrialTyping } from '../../../storage/flush/trial-typing.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
-import type { Inspection } from '../calls.ts'
+import type { Inspection, TableReference } from '../calls.ts'
 import type { Table } from '../tables.ts'
 import type { View } from '../view.ts'
+import type { Rewording } from './rewordings.ts'
 import type { TableUse } from './table-use.ts'
 
 export interface Formats {
@@ -45,11 +46,23 @@ export interface TopicView extends Formats {
    * table.
    */
   readonly roots: readonly (readonly string[])[]
+  readonly references: readonly TableReference[]
   readonly uses: readonly TableUse[]
+  /** If set, only these names of the statement are the user's, so no other is ambiguous. */
+  readonly writtenNames?: readonly string[] | undefined
   /** A SQL condition for the rows that the statement is about. */
   readonly filter: string
   /** The progress of the backfill. Null unless the values have the format `auto`. */
   readonly progress: TypingProgress | null
+}
+
+/** What a check has found. Each text ends with its remedy. */
+export interface Findings {
+  /** What the result is known to lack. Any entry refuses the query. */
+  readonly lacks?: readonly string[]
+  readonly warnings?: readonly string[]
+  /** For some of the lacks, the ways to change the statement so that it no longer has them. */
+  readonly choices?: readonly (readonly Rewording[])[]
 }
 
 export interface FieldServices {
@@ -61,7 +74,12 @@ export interface FieldServices {
 
 /** `path`: the name in the statement. `rows`: the relation that `select` is made of. */
 export function topicViewOf(
-  { view, topic, path }: { readonly view: View; readonly topic: TopicRecord; readonly path: readonly string[] },
+  {
+    view,
+    topic,
+    path,
+    references,
+  }: Pick<TopicView, 'references'> & { readonly view: View; readonly topic: TopicRecord; readonly path: readonly string[] },
   { name, select, selectFrom, rows, table }: Pick<TopicView, 'name' | 'select' | 'selectFrom' | 'rows' | 'table'>,
   formats: Formats,
   { tableUses }: Inspection,
@@ -88,6 +106,7 @@ export function topicViewOf(
     rows,
     hasRecords,
     roots,
+    references,
     uses,
     filter,
   }
@@ -97,6 +116,14 @@ export function topicViewOf(
 export function isComplete({ table: { state }, progress }: TopicView): boolean {
   if (state === null || progress?.files !== 0) return false
   return typingOf(state.metadata)?.isComplete === true && columnFlawsIn(state).length === 0
+}
+
+export function joinedFindings(...all: Findings[]): Required<Findings> {
+  return {
+    lacks: all.flatMap(({ lacks = [] }) => lacks.map(text => text.trim())),
+    warnings: all.flatMap(({ warnings = [] }) => warnings.map(text => text.trim())),
+    choices: all.flatMap(({ choices = [] }) => choices),
+  }
 }
 
 export function rowsText(count: number): string {

@@ -1,15 +1,16 @@
 /**
- * Warns if a message that is stored as bytes in `value` has values that its columns lack. The encoder reads such messages again, into the
+ * Finds that a message that is stored as bytes in `value` has values that its columns lack. The encoder reads such messages again, into the
  * columns of the table, and the result is compared with the stored columns.
  */
 import { columnFlawsIn, isInOtherColumn } from '../../../storage/delta/column-flaws.ts'
 import { unpackStats } from '../../../storage/delta/column-stats.ts'
 import type { TableFile } from '../../../storage/delta/table-file.ts'
-import { typingOf, wasTyped } from '../../../storage/delta/typing.ts'
+import { marksIn, typingOf, wasTyped } from '../../../storage/delta/typing.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { STEP_ITEMS } from '../../../storage/tasks/time-slices.ts'
 import { countedMark, parseMarks, unmarkedMark } from '../../../storage/values/auto/marks.ts'
 import { anyScaleType } from '../../../storage/values/declared/declared-types.ts'
+import { parsedLack } from '../../../storage/values/lack-marks.ts'
 import type { MissReason } from '../../../storage/values/missed-fields.ts'
 import { isRepeatedStep } from '../../../storage/values/repeats.ts'
 import { isUnread, asBytesReasons } from '../../../storage/values/as-bytes-reasons.ts'
@@ -21,8 +22,8 @@ import { leavesOf, messageColumns, pathText, startsWith, twinsOf, valueAt, value
 import type { Column, NamedColumn } from './columns.ts'
 import { decodeRows, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
-import { cureOf, isComplete, listText, rowsText } from './topic-view.ts'
-import type { FieldServices, TopicView } from './topic-view.ts'
+import { cureOf, isComplete, joinedFindings, listText, rowsText } from './topic-view.ts'
+import type { FieldServices, Findings, TopicView } from './topic-view.ts'
 
 /** The most bytes of data files, and the most rows, that a check decodes. Further rows are only counted. */
 const CHECKED_BYTES_MAX = 16 * 1024 * 1024
@@ -52,17 +53,12 @@ const missTexts: Readonly<Record<MissReason, string>> = {
   message: 'that cannot be read',
 }
 
-export async function asBytesWarnings(
-  job: Job,
-  view: TopicView,
-  named: readonly NamedColumn[],
-  services: FieldServices,
-): Promise<string[]> {
+export async function asBytesLacks(job: Job, view: TopicView, named: readonly NamedColumn[], services: FieldServices): Promise<Findings> {
   const { topic, table, rows, filter } = view
   const files = table.files.filter(file => valuesOf(file) > 0)
   const width = leavesOf(messageColumns(table.fields)).length
   const isWide = width > NARROW_FIELDS_MAX
-  if (files.length === 0 || (isWide && isComplete(view)) || lacksNothing(view, files) || (await areAllTyped(job, view, files))) return []
+  if (files.length === 0 || (isWide && isComplete(view)) || lacksNothing(view, files) || (await areAllTyped(job, view, files))) return {}
   const columns = named.map(({ column }) => column)
   const names = columns.map(column => pathText(column.names))
   const namesMany = leavesOf(columns).length > NARROW_FIELDS_MAX
@@ -73,12 +69,11 @@ export async function asBytesWarnings(
   // This condition also matches tombstones, but it does not need to read `value`.
   const suspects = `${rows} WHERE ${filter} AND ${identifier(templateColumn)} IS NULL AND ${mayLack}`
   const from = `${suspects} AND "value" IS NOT NULL AND octet_length("value") > 0`
-  if ((await job.select(`SELECT 1 FROM ${from} LIMIT 1`, 1, 'covered')).rowCount === 0) return []
+  if ((await job.select(`SELECT 1 FROM ${from} LIMIT 1`, 1, 'covered')).rowCount === 0) return {}
   if (namesMany) {
     const what = `Rows of ${topic} have their message in value, and may lack ${listText(names)}`
-    return [
-      `${what}: that is checked only for up to ${NARROW_FIELDS_MAX} columns. bayou table ${topic} shows what is known. ${cureOf(view)}`,
-    ]
+    const text = `${what}: that is checked only for up to ${NARROW_FIELDS_MAX} columns. Name fewer. ${cureOf(view)}`
+    return hasAllOf(view, files, columns) ? { warnings: [text] } : { lacks: [text] }
   }
 
   const limit = Math.min(isWide ? Math.ceil(CHECKED_CELLS_MAX / width) : Infinity, checkedRowsMax(files))
@@ -89,16 +84,17 @@ export async function asBytesWarnings(
     { topic, config, table: table.state?.metadata ?? null },
     services,
   )
-  const warnings = [
-    ...unreadWarnings(view, decoded, names),
-    ...(await lackWarnings(job, view, named, decoded, suspects)),
-    ...missWarnings(view, named, decoded),
-  ]
-  if (decoded.rowCount < limit) return warnings
+  const found = joinedFindings(
+    unreadLacks(view, decoded, names),
+    { lacks: await untypedLacks(job, view, named, decoded, suspects) },
+    missLacks(view, named, decoded),
+  )
+  if (decoded.rowCount < limit || hasAllOf(view, files, columns)) return found
   const [[count]] = (await job.select(`SELECT count(*) FROM ${suspects}`, 1, 'covered')).rows as [[number]]
   const left = Math.min(count, sumOf(files, valuesOf)) - limit
   const more = `Up to ${rowsText(left)} more of ${topic} have their message in value, and may lack ${listText(names)}`
-  return left > 0 ? [...warnings, `${more}: only ${limit} were checked. ${cureOf(view)}`] : warnings
+  const text = `${more}: only ${limit} were checked. Filter on "offset" or timestamp. ${cureOf(view)}`
+  return left > 0 ? joinedFindings(found, { lacks: [text] }) : found
 }
 
 /** Whether the marks of a file list all that its columns lack. Those of the first releases and of other programs do not. */
@@ -111,6 +107,18 @@ function lacksNothing({ table: { state }, progress }: TopicView, files: readonly
   const typing = state && typingOf(state.metadata)
   if (typing === null || !wasTyped(typing) || progress?.files !== 0) return false
   return new Map(files.map(file => [file.marks, file])).values().every(hasFullMarks) && columnFlawsIn(state!).every(isInOtherColumn)
+}
+
+/** Whether the log shows that these columns have all values of their fields, whatever else the messages in `value` have. */
+function hasAllOf({ table: { state }, progress }: TopicView, files: readonly TableFile[], columns: readonly Column[]): boolean {
+  if (state === null || progress?.stale.length !== 0 || !new Map(files.map(file => [file.marks, file])).values().every(hasFullMarks))
+    return false
+  const isOf = (field: string): boolean => columns.some(({ fields }) => `${field}.`.startsWith(`${fields.join('.')}.`))
+  const isHarmless = (mark: string): boolean => {
+    const { reason, field } = parsedLack(mark) ?? {}
+    return reason === 'type' || reason === 'number' ? field !== undefined && !isOf(field) : reason !== 'message'
+  }
+  return !progress.changing.some(isOf) && marksIn(files).values().every(isHarmless)
 }
 
 /** How many messages of these files a check reads. */
@@ -150,18 +158,26 @@ function isExactOrNull({ steps, children, type }: Column): boolean {
   return children.length === 0 && steps.every(step => typeof step === 'string') && !mayRound
 }
 
-/** Warns of messages that cannot be decoded. `columns` are the names of the columns that the statement needs. */
-export function unreadWarnings(view: TopicView, { asBytes }: DecodedRows, columns: readonly string[]): string[] {
+/**
+ * Finds messages that cannot be decoded. `columns` are the names of the columns that the statement needs. A message that is malformed in
+ * every format has no fields, so NULL is right for it.
+ */
+export function unreadLacks(view: TopicView, { asBytes }: DecodedRows, columns: readonly string[]): Findings {
   const reasons = asBytesReasons.filter(reason => isUnread(reason) && (asBytes[reason] ?? 0) > 0)
-  if (reasons.length === 0) return []
+  if (reasons.length === 0) return {}
   const rows = reasons.reduce((sum, reason) => sum + asBytes[reason]!, 0)
   const why = reasons.map(reason => `${asBytes[reason]} ${unreadTexts[reason] ?? reason}`).join('; ')
   const format = view.values?.format ?? 'bytes'
-  const cure = format === 'json' || format === 'schema' ? ' bayou.value.format=auto reads JSON, Avro and Protobuf, also in older rows.' : ''
-  return [`${rowsText(rows)} of ${view.topic} cannot be read, with NULL in ${listText(columns)} (${why}). value has the bytes.${cure}`]
+  const readsAll = format !== 'json' && format !== 'schema'
+  const cures = [
+    ...(reasons.includes('unknown-schema') ? [' Register the schema, or set schema.registry.url to the registry that has it.'] : []),
+    ...(readsAll ? [] : [' bayou.value.format=auto reads JSON, Avro and Protobuf, also in older rows.']),
+  ]
+  const text = `${rowsText(rows)} of ${view.topic} cannot be read, with NULL in ${listText(columns)} (${why}). value has the bytes.${cures.join('')}`
+  return reasons.every(reason => reason === 'malformed' || (reason === 'no-id' && readsAll)) ? { warnings: [text] } : { lacks: [text] }
 }
 
-async function lackWarnings(
+async function untypedLacks(
   job: Job,
   view: TopicView,
   named: readonly NamedColumn[],
@@ -189,8 +205,13 @@ async function lackWarnings(
   ]
 }
 
-/** Warns of values that fit into no column even when they are encoded again. */
-export function missWarnings(view: TopicView, named: readonly NamedColumn[], { missed, asBytes, isFull }: DecodedRows): string[] {
+/** Finds values that fit into no column even when they are encoded again. A star lacks none of them, if it includes `value`. */
+export function missLacks(view: TopicView, named: readonly NamedColumn[], decoded: DecodedRows): Findings {
+  const lacks = missTextsOf(view, view.hasRecords ? named.filter(({ spelled }) => spelled !== null) : named, decoded)
+  return lacks.length > 0 ? { lacks } : { warnings: missTextsOf(view, named, decoded) }
+}
+
+function missTextsOf(view: TopicView, named: readonly NamedColumn[], { missed, asBytes, isFull }: DecodedRows): string[] {
   const hasStar = named.some(({ spelled }) => spelled === null)
   const isNeeded = (field: string): boolean =>
     (hasStar && view.hasRecords) ||
@@ -216,6 +237,9 @@ export function missWarnings(view: TopicView, named: readonly NamedColumn[], { m
   if (misses.length === 0 && isFull && hasParts && (asBytes.columns ?? 0) > 0)
     misses.push(`${rowsText(asBytes.columns!)} with fields ${missTexts.limit}`)
   if (misses.length === 0) return []
-  const cure = view.values?.format === 'auto' ? '' : ' With bayou.value.format=auto, a column gets a type that holds all its values.'
+  const cure =
+    view.values?.format === 'auto'
+      ? ' JSON functions on decode(value) read them.'
+      : ' With bayou.value.format=auto, a column gets a type that holds all its values.'
   return [`Values of ${view.topic} are in no column, only in value (${listText(misses)}).${cure}`]
 }

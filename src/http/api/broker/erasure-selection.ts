@@ -21,6 +21,7 @@ import { hasItsKeys } from '../../../derive/erasures.ts'
 import { storedOf } from '../../../sql/changes/apply.ts'
 import type { Stored } from '../../../sql/changes/apply.ts'
 import { SqlError } from '../../../sql/errors.ts'
+import { recordAlias } from '../../../sql/fields/columns.ts'
 import { firstValueWords } from '../../../sql/fields/repeated-fields.ts'
 import { listText, rowsText } from '../../../sql/fields/topic-view.ts'
 import type { Job } from '../../../sql/job.ts'
@@ -47,8 +48,6 @@ export interface Selection extends Selected, Pick<ErasureOrder, 'earlier' | 'rev
 type Request = Checked<'POST /topics/:topic/erasures'>
 
 interface Found {
-  /** Whether the condition has seen the first value of a repeated field. */
-  readonly sawFirstValues?: boolean
   readonly runs: readonly Run[]
   readonly warnings: readonly string[]
 }
@@ -78,7 +77,7 @@ export async function selectRecords(topic: TopicRecord, request: Request, ancest
   const current = await readCurrent(topic, context)
   const keyIds = current?.stored.facts.keyIds
   const keys = given?.flatMap(key => withAllIds(key, keyIds))
-  const { runs, warnings, sawFirstValues } =
+  const { runs, warnings } =
     where === undefined ? await withKeys(state, current, keys!, context) : await withCondition(topic, state, current, where, context)
   // Other Delta readers see the first value of a repeated field in the files of releases before 0.8.0, so that value counts too.
   const hasFirstValues = where !== undefined && hasRepeatedFields(state) && !hasOnlyBytes(fieldsOf(state.metadata))
@@ -93,7 +92,6 @@ export async function selectRecords(topic: TopicRecord, request: Request, ancest
   await assertReachable(topic, request, ancestry, context)
   const gaps = [
     warnings.length > 0 && 'Records that the condition could not see, as the warnings of its query say.',
-    sawFirstValues === true && `Records in which the condition saw ${firstValueWords}, not the last.`,
     where !== undefined &&
       current?.stored.facts.isDatabase === true &&
       'Large values that a later change has left out, and that its row in the current-state table has taken over, unless the condition matches that row too.',
@@ -220,7 +218,6 @@ async function withCondition(
   return {
     runs: found.flatMap(({ runs }) => runs),
     warnings: found.flatMap(({ warnings }) => warnings),
-    sawFirstValues: found.some(one => one.sawFirstValues === true),
   }
 }
 
@@ -253,7 +250,8 @@ async function matching(table: string, where: string, context: BrokerContext, ke
   const condition = `(\n${where}\n)`
   // Without this check, DuckDB would treat every number except 0 as true.
   const isBoolean = `CASE typeof(${condition}) WHEN 'BOOLEAN' THEN true ELSE error('the condition must be a boolean expression, such as id = 7') END`
-  const rows = `SELECT DISTINCT "partition", "offset" FROM ${table} WHERE ${condition} AND ${isBoolean}`
+  const alias = /\brecord\s*\./i.test(where) ? ` AS ${recordAlias}` : ''
+  const rows = `SELECT DISTINCT "partition", "offset" FROM ${alias === '' ? table : `(FROM ${table})${alias}`} WHERE ${condition} AND ${isBoolean}`
   const runs = `SELECT p, min(o) AS a, max(o) AS b FROM (SELECT p, o, o - row_number() OVER (PARTITION BY p ORDER BY o) AS run FROM (${rows}) AS t(p, o))`
   const sql = `SELECT list([p, a, b]) AS runs FROM (${runs} GROUP BY p, run LIMIT ${RUNS_MAX + 1})`
   // `where` must also parse without parentheses around it, as in the last argument. That proves that it is a single condition.
@@ -270,5 +268,5 @@ async function matching(table: string, where: string, context: BrokerContext, ke
     if (typeof partition !== 'number' || typeof first !== 'number' || typeof last !== 'number') throw unplacedError()
     return { partition, first, last }
   })
-  return { runs: selected, warnings: answer.warnings, sawFirstValues: answer.warningCodes.has('first-value') }
+  return { runs: selected, warnings: answer.warnings }
 }

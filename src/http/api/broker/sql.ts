@@ -1,5 +1,6 @@
 /** SQL over topics: checks which topics a caller may query, locates their tables, and converts the errors of src/sql/ to API errors. */
 import { DeltaError } from '../../../../storage/delta/errors.ts'
+import { typingProgress } from '../../../../storage/delta/typing-progress.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { topicByName } from '../../../../storage/journal/state.ts'
@@ -9,7 +10,7 @@ import { FileGoneError } from '../../../../storage/partition/fetch-ahead.ts'
 import { attachConfigOf } from '../../../topics/attachments.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { EncodedList, EncodedObject } from '../../json-pieces.ts'
-import { mirrorWarnings } from '../../../link/halted-mirrors.ts'
+import { mirrorLacks, mirrorWarnings } from '../../../link/halted-mirrors.ts'
 import { attachedFields } from '../../../sql/attached-fields.ts'
 import type { Column } from '../../../sql/calls.ts'
 import { stepLimitsOf } from '../../../sql/changes/apply.ts'
@@ -28,6 +29,7 @@ import { onCluster, onTopic } from '../../gate/caller.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
 import type { sqlRoutes } from '../contract/sql.ts'
+import { CatchUp } from '../derived/catch-up.ts'
 import { appendedWarnings, chainOf, failureWarnings, hidingSources, lacksOf } from '../derived/lacks.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf } from '../kafka/partitions.ts'
@@ -51,6 +53,20 @@ const problems: Record<SqlErrorKind, readonly [status: number, code: string]> = 
   crashed: [500, 'SQL_FAILED'],
 }
 
+/** What is known of the topics of a query before it reads their rows. */
+interface Found {
+  readonly topics: TopicRecord[]
+  readonly warnings: string[]
+  readonly lacks: string[]
+}
+
+interface Attempt {
+  readonly found: Found
+  readonly answer: Answer
+}
+
+/** How long a query that allows an incomplete result waits for a derived topic. */
+const BRIEF_WAIT_MS = 2000
 const WAY_OUT = 'To get the result anyway, add --allow-incomplete, or allowIncomplete in the API.'
 
 export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = {
@@ -100,7 +116,7 @@ async function resultOf(
   { sql, since, limit, allowIncomplete = false }: Checked<'POST /sql'>,
   context: BrokerContext,
   file?: ResultFile,
-): Promise<Omit<Answer, 'warningCodes' | 'lacks' | 'suggestions'> & { elapsedMs: number }> {
+): Promise<Omit<Answer, 'backfilled' | 'lacks' | 'suggestions'> & { elapsedMs: number }> {
   const startMs = context.clock.monotonic()
   const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since), file, allowIncomplete }
   const [long, { columns, rows, truncated, tables, warnings }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
@@ -110,15 +126,54 @@ async function resultOf(
 
 /**
  * Runs a query with the caller's rights. `checked` is a further statement that must parse: an erasure uses it to prove that its condition
- * is an expression by itself. Throws ApiError.
+ * is an expression by itself. Derived topics and backfills are waited for outside of the job, which would hold up other queries. Throws
+ * ApiError.
  */
 export async function answerQuery(query: Query, context: BrokerContext, checked?: string): Promise<Answer> {
-  const { parts, caller } = context
+  const { parts, caller, signal } = context
   const { broker, stopping } = parts
-  const warnings: string[] = []
-  const lacks: string[] = []
-  const found: TopicRecord[] = []
-  const topicsOf = (openEarly: Topics['open']): Topics => ({
+  const { allowIncomplete } = query
+  const isErasure = allowIncomplete === undefined
+  const timeoutMs = broker.config['sql.timeout.ms']
+  const catchUp = new CatchUp(context, allowIncomplete === true ? Math.min(timeoutMs, BRIEF_WAIT_MS) : timeoutMs)
+  stopping.addEventListener('abort', () => context.kafka.end(), { signal })
+  const named = likelyTopics(query.sql).flatMap(name => topicByName(broker.journal.state, name) ?? [])
+  const likely = named.filter(topic => !topic.internal && !isAttached(topic) && caller.may(onTopic('READ', topic.name)))
+  const attempt = async (job: Job): Promise<Attempt> => {
+    const found: Found = { topics: [], warnings: [], lacks: [] }
+    const written = checked === undefined ? [] : (await job.inspect(checked)).columnNames
+    const openEarly = headStart(job, likely, (topic, ended) => open(topic, parts, ended))
+    // An erasure is about the rows that a topic has, whatever its source has.
+    const topics = topicsFor(context, found, openEarly, isErasure ? null : catchUp)
+    return { found, answer: await runQuery(job, { ...query, writtenNames: isErasure ? written : undefined }, topics) }
+  }
+  try {
+    if (!isErasure) await Promise.all(likely.map(({ id }) => catchUp.of(id)))
+    let { found, answer } = await parts.sql.run(attempt, signal, caller.holder)
+    while (answer.backfilled.length > 0 && allowIncomplete !== true) {
+      const waiting = found.topics.filter(({ name }) => answer.backfilled.includes(name))
+      if ((await catchUp.until(() => filesToBackfill(waiting, context))) > 0 || catchUp.isOver) break
+      ;({ found, answer } = await parts.sql.run(attempt, signal, caller.holder))
+    }
+    found.warnings.push(...(await failureWarnings(chainOf(found.topics, broker), context)).values())
+    const hidden = hidingSources(found.topics, context)
+    const lacks = [...new Set([...found.lacks.map(hidden), ...answer.lacks])]
+    if (lacks.length > 0 && allowIncomplete !== true)
+      throw isErasure
+        ? new SqlError('incomplete', lacks.join('\n'))
+        : new SqlError('incomplete', lacks.join('\n'), WAY_OUT, answer.suggestions)
+    return { ...answer, warnings: [...new Set([...lacks, ...found.warnings.map(hidden), ...answer.warnings])] }
+  } catch (error) {
+    if (error instanceof SqlError && ['failed', 'crashed'].includes(error.kind)) broker.log.warn({ err: error }, 'an SQL query has failed')
+    throw apiErrorOf(error)
+  }
+}
+
+/** Without `catchUp`, a topic is not compared with its sources. */
+function topicsFor(context: BrokerContext, { topics, warnings, lacks }: Found, openEarly: Topics['open'], catchUp: CatchUp | null): Topics {
+  const { parts } = context
+  const { broker } = parts
+  return {
     stepLimits: stepLimitsOf(broker.config),
     openCurrent(topic, isStaleOk) {
       const table = parts.tables.reader.openCurrent(topic, isStaleOk)
@@ -129,49 +184,44 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
     schemas: broker.schemas,
     formatsOf: topic => formatsOf(topic, broker.config),
     async find(name, view) {
-      const topic = await findTopic(name, 'READ', context)
+      const named = await findTopic(name, 'READ', context)
+      const behind = (await catchUp?.of(named.id)) ?? []
+      const topic = broker.topics.byId(named.id) ?? named
+      topics.push(topic)
       const warning = view.check?.(topic, broker.config) ?? null
       if (warning !== null) warnings.push(warning)
-      warnings.push(...lacksOf(topic, broker, view.maintained !== undefined))
-      found.push(topic)
+      if (catchUp === null) return topic
+      lacks.push(...behind, ...lacksOf(topic, broker, view.maintained !== undefined))
+      const { state = 'running' } = topic.derivation ?? {}
+      if (state !== 'running')
+        lacks.push(`The derived topic ${topic.name} is ${state}, so rows may be missing. See bayou derive status ${topic.name}`)
       return topic
     },
     async open(topic, signal) {
       const warning = checkEarlierRows(topic, context)
       if (warning !== null) warnings.push(warning)
-      const { state = 'running' } = topic.derivation ?? {}
-      if (state !== 'running')
-        warnings.push(`The derived topic ${topic.name} is ${state}, so rows may be missing. See bayou derive status ${topic.name}`)
       if (!isAttached(topic) && !broker.config['table.flush.on.read'])
         warnings.push(`The newest records of ${topic.name} may be missing, because table.flush.on.read is false.`)
+      warnings.push(...mirrorWarnings(topic))
       const read = await openEarly(topic, signal)
       return async () => {
         const table = await read()
-        warnings.push(...mirrorWarnings(topic, broker.journal.state, table.state), ...appendedWarnings(topic, table.state))
+        if (catchUp !== null) lacks.push(...mirrorLacks(topic, broker.journal.state, table.state), ...appendedWarnings(topic, table.state))
         return table
       }
     },
-  })
-  const work = async (job: Job): Promise<Answer> => {
-    if (checked !== undefined) await job.inspect(checked)
-    const named = likelyTopics(query.sql).flatMap(name => topicByName(broker.journal.state, name) ?? [])
-    const likely = named.filter(topic => !topic.internal && !isAttached(topic) && caller.may(onTopic('READ', topic.name)))
-    return await runQuery(job, query, topicsOf(headStart(job, likely, (topic, signal) => open(topic, parts, signal))))
   }
-  const stop = (): void => context.kafka.end()
-  stopping.addEventListener('abort', stop, { signal: context.signal })
-  try {
-    const answer = await parts.sql.run(work, context.signal, caller.holder)
-    warnings.push(...(await failureWarnings(chainOf(found, broker), context)).values())
-    const hidden = hidingSources(found, context)
-    const all = [...new Set([...lacks.map(hidden), ...answer.lacks])]
-    if (all.length > 0 && query.allowIncomplete !== true)
-      throw new SqlError('incomplete', all.join('\n'), query.allowIncomplete === false ? WAY_OUT : undefined, answer.suggestions)
-    return { ...answer, warnings: [...new Set([...all, ...warnings.map(hidden), ...answer.warnings])] }
-  } catch (error) {
-    if (error instanceof SqlError && ['failed', 'crashed'].includes(error.kind)) broker.log.warn({ err: error }, 'an SQL query has failed')
-    throw apiErrorOf(error)
+}
+
+/** The files that running backfills of these topics have left. */
+async function filesToBackfill(topics: readonly TopicRecord[], { parts }: BrokerContext): Promise<number> {
+  let left = 0
+  for (const topic of topics) {
+    const { state } = await openTable(topic, parts)
+    const progress = state && typingProgress(state, formatsOf(topic, parts.broker.config).values)
+    if (progress !== null && progress.problem === undefined) left += progress.files
   }
+  return left
 }
 
 /**

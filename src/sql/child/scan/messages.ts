@@ -3,14 +3,13 @@
  * that reach an expression with `value` are printed.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
-import type { DuckDBConnection, DuckDBDataChunk, DuckDBVector } from '@duckdb/node-api'
+import type { DuckDBDataChunk, DuckDBVector } from '@duckdb/node-api'
 import { isValid } from '../../../../storage/parquet/arrow-views.ts'
 import { footerLength, footerTailBytes, parseFooter } from '../../../../storage/parquet/format/footer.ts'
 import type { ParquetFooter } from '../../../../storage/parquet/format/footer.ts'
 import type { RestoredValues } from '../../../../storage/parquet/restored-values.ts'
 import { restoredValuesOf } from '../../../../storage/parquet/row-group-reader.ts'
-import { printedMessage } from '../../calls.ts'
-import { bindings, duckdb } from '../duckdb.ts'
+import { bindings } from '../duckdb.ts'
 
 interface OpenGroup {
   readonly path: string
@@ -26,25 +25,14 @@ export class Messages {
   /** By the id of a table. A scan reads one row group after the other. */
   readonly #open = new Map<string, OpenGroup>()
 
-  constructor(connection: DuckDBConnection) {
-    const { BLOB, INTEGER, VARCHAR } = duckdb
-    connection.registerScalarFunction(
-      duckdb.DuckDBScalarFunction.create({
-        name: printedMessage,
-        parameterTypes: [VARCHAR, INTEGER, INTEGER],
-        returnType: BLOB,
-        mainFunction: (_, input, output) => this.#print(input, output),
-      }),
-    )
-  }
-
   /** To be called whenever the excerpts of a table have been written anew. */
   show(id: string, paths: readonly string[]): void {
     this.#paths.set(id, paths)
     this.#open.delete(id)
   }
 
-  #print(input: DuckDBDataChunk, output: DuckDBVector): void {
+  /** The body of the SQL function `printedMessage`. */
+  print(input: DuckDBDataChunk, output: DuckDBVector): void {
     const count = input.rowCount
     const id = input.getColumnVector(0).getItem(0) as string
     const [files, rows] = [1, 2].map(column => input.getColumnValues(column)) as [number[], number[]]

@@ -4,9 +4,10 @@
  */
 import { mkdirSync } from 'node:fs'
 import type { DuckDBConnection } from '@duckdb/node-api'
-import { dataPath } from '../../calls.ts'
+import { dataPath, printedMessage } from '../../calls.ts'
 import type { Calls, MountedFile, MountedTable, Selected } from '../../calls.ts'
 import { identifier } from '../../sql-text.ts'
+import { duckdb } from '../duckdb.ts'
 import { columnsOf, mount, readsMessages, showParts, showStandIn, standInOf, unreadColumnOf } from '../mount.ts'
 import { always, despiteNulls } from './conditions.ts'
 import type { Condition } from './conditions.ts'
@@ -40,11 +41,20 @@ export class Tables {
   readonly #connection: DuckDBConnection
   readonly #supply: Supply
   readonly #mounted: Mounted[] = []
+  /** Loaded by the first statement that needs it. */
   #messages: Messages | undefined
 
   constructor(connection: DuckDBConnection, supply: Supply) {
     this.#connection = connection
     this.#supply = supply
+    connection.registerScalarFunction(
+      duckdb.DuckDBScalarFunction.create({
+        name: printedMessage,
+        parameterTypes: [duckdb.VARCHAR, duckdb.INTEGER, duckdb.INTEGER],
+        returnType: duckdb.BLOB,
+        mainFunction: (_, input, output) => this.#messages!.print(input, output),
+      }),
+    )
   }
 
   async mount(input: MountedTable): Promise<void> {
@@ -114,8 +124,11 @@ export class Tables {
       const chosen = (reading.chosen = await selection.next())
       await local.write(chosen.parts)
       if (readsMessages(selection.need)) {
-        this.#messages ??= new (await import('./messages.ts')).Messages(this.#connection)
-        this.#messages.show(table.id, chosen.parts.map(({ file }) => dataPath(table.id, file)))
+        this.#messages ??= new (await import('./messages.ts')).Messages()
+        this.#messages.show(
+          table.id,
+          chosen.parts.map(({ file }) => dataPath(table.id, file)),
+        )
       }
       await showParts(this.#connection, { table, local, supply: this.#supply }, selection.need, chosen)
       if (chosen.isAll || stop!.counted === 'result') return
