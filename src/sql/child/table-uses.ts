@@ -245,7 +245,7 @@ function rolesIn(node: Node, isUnderCondition: boolean): (readonly [Node, Partia
   const [type, name] = [String(node['type']), functionOf(node)]
   if (node['class'] === 'CAST') return [[child(node, 'child'), { role: 'cast', isText: /^(VARCHAR|TEXT|STRING)$/i.test(typeOf(node)) }]]
   const operands = [
-    ...['left', 'right', 'input', 'lower', 'upper'].flatMap(side => (node[side] ?? []) as Node),
+    ...['left', 'right', 'input', 'lower', 'upper'].filter(side => side in node).map(side => child(node, side)),
     ...children(node, 'children'),
     ...argumentsOf(node),
   ]

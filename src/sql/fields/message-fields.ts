@@ -225,11 +225,7 @@ async function textLacks(
 }
 
 /** Finds the values that the columns of the statement lack. */
-async function columnLacks(
-  parts: FieldParts,
-  view: TopicView,
-  isOpen: (column: Column) => boolean,
-): Promise<Required<Findings>> {
+async function columnLacks(parts: FieldParts, view: TopicView, isOpen: (column: Column) => boolean): Promise<Required<Findings>> {
   const { job, sql, services } = parts
   if (view.filter === 'false' || view.table.files.length === 0 || view.roots.length === 0) return joinedFindings()
   const found: Findings[] = [{ lacks: untypedLacks(view) }]
@@ -273,7 +269,7 @@ function untypedLacks(view: TopicView): string[] {
  * Returns a SQL condition for the rows whose columns may come from an earlier format or schema; null if there are none. With `auto`, the
  * Delta log says which files have such rows.
  */
-function staleRowsOf({ progress, table, filter }: TopicView, counts = (_: TableFile): boolean => true): string | null {
+function staleRowsOf({ progress, table, filter }: TopicView, counts: (file: TableFile) => boolean = () => true): string | null {
   if (progress === null) return filter
   const stale = new Set(progress.stale.filter(isTyped).filter(counts))
   if (stale.size === 0) return null

@@ -31,7 +31,7 @@ export function siblingsOf(
   written: readonly Column[],
   all: readonly Column[],
   changes: readonly SchemaChange[] = [],
-  isOpen = (_: Column): boolean => true,
+  isOpen: (column: Column) => boolean = () => true,
 ): ColumnPair[] {
   return written.flatMap(column => {
     const twins = twinsOf(column, all)

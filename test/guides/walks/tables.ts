@@ -8,7 +8,10 @@ export const walks: Walks = {
     await reader.sh('bayou sql "SELECT country, amount, placed FROM orders"', { soon: /fr\W+3\.5\W+2026-03-01T10:00:00Z/ })
     // Before the backfill has ended, the next message could make `amount` a string.
     await reader.inline('bayou table orders', { soon: /all rows have their columns[^]*amount\W+double/ })
-    await reader.block('"amount":"unknown"', { prints: /1 row in "amount_string"/ })
+    await reader.block('"amount":"unknown"', {
+      replace: ['FROM orders"', 'FROM orders" || echo refused'],
+      prints: /1 row in "amount_string"[^]*TRY_CAST\("amount" AS DOUBLE\)[^]*refused/,
+    })
     await reader.inline('bayou table orders', { soon: /some values of "amount" have a different type/ })
 
     await reader.block('bayou topics create traces')
