@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { root } from '../support/source-scan.ts'
 
 export interface Release {
-  /** Its heading in CHANGELOG.md. */
+  /** Its version, or its commit if it had none of its own. */
   readonly name: string
   readonly commit: string
 }
