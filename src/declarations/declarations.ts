@@ -20,7 +20,7 @@ export interface SchemaDeclaration {
 
 export interface DerivedDeclaration extends TopicDeclaration {
   readonly sql: string
-  readonly from: 'earliest' | 'latest'
+  readonly from?: 'earliest' | 'latest' | undefined
   /** Without it, an existing topic keeps its choice. So it is with the next two. */
   readonly onError?: Derivation['onError'] | undefined
   readonly asEvents?: boolean | undefined

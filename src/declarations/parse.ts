@@ -53,7 +53,7 @@ const topicEntry = z.strictObject({
 })
 const derivedEntry = topicEntry.extend({
   sql: z.string().trim().pipe(derivedRoutes['POST /derived-topics'].input.shape.sql),
-  from: lowerCase.pipe(z.enum(['earliest', 'latest'])).default('earliest'),
+  from: lowerCase.pipe(z.enum(['earliest', 'latest'])).optional(),
   onError: lowerCase.pipe(z.enum(errorPolicies)).optional(),
   asEvents: flag.optional(),
   skipFiltered: flag.optional(),

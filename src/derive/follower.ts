@@ -1,4 +1,5 @@
 /** Runs one definition of a derived topic: a Kafka client inside the broker that fetches, evaluates and commits in steps (ADR 79). */
+import { maxTimestamp } from '../../protocol/records/batch.ts'
 import type { Derivation, FailedRecord } from '../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { failure } from '../calls/calls.ts'
@@ -28,7 +29,7 @@ import type { Patience, Supervised } from '../../storage/tasks/supervisor.ts'
 import { errorBatches } from './error-entries.ts'
 import { RowKeys } from './row-keys.ts'
 import { SourceReader } from './source-reader.ts'
-import type { ReadSource } from './source-reader.ts'
+import type { ReadPart, ReadSource } from './source-reader.ts'
 import { exceedsLimits } from './step-processes.ts'
 import type { StepProcesses } from './step-processes.ts'
 import { StepWriter } from './step-writer.ts'
@@ -150,15 +151,15 @@ export class Follower implements Supervised {
     const { clock, signal } = reading
     const plan = await this.#checkedPlan()
     const writer = await StepWriter.open(writing, this.#topic.id, broker.config['transaction.max.timeout.ms'])
-    const keys = filtersStates(plan, this.#topic, broker.config) ? await RowKeys.load(broker, own, this.#topic) : null
-    // Keys whose rows are gone may still be with consumers. A query of an earlier release then goes on to delete all keys that it rejects.
-    this.#keys = keys?.isComplete === false && plan.rules === undefined ? null : keys
-    if (this.#keys?.isComplete === false) await this.#noteDroppedDeletes(plan)
+    if (filtersStates(plan, this.#topic, broker.config)) await this.#loadKeys(plan, own)
     const sources: Source[] = []
     for (const [index, topic] of (this.#sources as readonly TopicRecord[]).entries()) {
       const evaluator = new Evaluator(plan, index, topic, broker.engine.layouts, broker.config)
       const positions = await positionsOf(reading, this.#topic, topic, true)
-      sources.push({ topic, evaluator, shape: plan.sources[index]!, failuresInARow: 0, positions })
+      const needsDeletes = !plan.sets.key && plan.droppedDeletes !== true && plan.rules?.asEvents !== true
+      const keptMs = needsDeletes ? logConfigOf(configsOf(topic), broker.config).compaction?.deleteRetentionMs : undefined
+      const mayMiss = (partition: number): boolean => clock.now() - (positions[partition]!.upToMs ?? Infinity) > (keptMs ?? Infinity)
+      sources.push({ topic, mayMiss, evaluator, shape: plan.sources[index]!, failuresInARow: 0, positions })
     }
     const reader = (this.#reader = new SourceReader(reading.kafka, this.#topic.name, sources))
     const run = processes.runnerFor(signal)
@@ -170,6 +171,7 @@ export class Follower implements Supervised {
         if (parts.size > 0) await assertFaithful(this.#derivation, run)
         if (parts.size > 0 && dropsDeletes(plan, this.#topic, this.#sources as readonly TopicRecord[], broker.config))
           await this.#noteDroppedDeletes(plan)
+        if (this.#keys?.isStale) await committing.then(() => this.#loadKeys(plan, own))
         isIdle = problem === null
         nextMs = parts.size === 0 ? 0 : clock.monotonic() + STEP_MS
         const step: FollowerStep = { batches: [], offsets: [], records: 0, failed: 0, stop: null }
@@ -196,6 +198,13 @@ export class Follower implements Supervised {
       // A failed commit's error replaces any other, because that failure is what ended the reading.
       await committing
     }
+  }
+
+  async #loadKeys(plan: Plan, own: Asking): Promise<void> {
+    const keys = await RowKeys.load(this.#parts.broker, own, this.#topic)
+    // Keys whose rows are gone may still be with consumers. A query of an earlier release then goes on to delete all keys that it rejects.
+    this.#keys = keys.isComplete || plan.rules !== undefined ? keys : null
+    if (this.#keys?.isComplete === false) await this.#noteDroppedDeletes(plan)
   }
 
   /**
@@ -236,7 +245,7 @@ export class Follower implements Supervised {
    * Adds the records of one source to a step, and advances its positions. If they must wait, returns the reason instead; otherwise an empty
    * list.
    */
-  async #evaluate(step: FollowerStep, source: Source, fetched: readonly FetchedPart[], run: RunJob, { kafka }: Asking): Promise<string[]> {
+  async #evaluate(step: FollowerStep, source: Source, fetched: readonly ReadPart[], run: RunJob, { kafka }: Asking): Promise<string[]> {
     const { broker } = this.#parts
     const result = fetched.some(({ batches }) => batches.length > 0) ? await this.#withinLimits(source, fetched, run) : null
     const { next = null, failures = [], batches = [], stoppedBy = null } = result ?? {}
@@ -251,11 +260,14 @@ export class Follower implements Supervised {
     const failedIn = Map.groupBy(failures, ({ partition }) => partition)
     // The first position that advances takes the notes of the step.
     let notes = result?.notes
-    for (const { partition, from, to } of fetched) {
+    for (const { partition, from, to, end, batches: read } of fetched) {
       const offset = next === null || partition < next.partition ? to : partition === next.partition ? next.offset : from
       if (offset === from) continue
-      const { failed, leftOut } = source.positions[partition]!
-      const position = { offset, failed: failed + (failedIn.get(partition)?.length ?? 0), leftOut: this.#noted(source, leftOut, notes) }
+      const nowMs = Math.floor(broker.env.clock.now())
+      const { failed, leftOut, upToMs: beforeMs = nowMs } = source.positions[partition]!
+      const readMs = offset < to || read.length === 0 ? 0 : Math.min(nowMs, maxTimestamp(read.at(-1)!, 0))
+      const upToMs = offset >= end ? nowMs : Math.max(beforeMs, readMs)
+      const position = { offset, upToMs, failed: failed + (failedIn.get(partition)?.length ?? 0), leftOut: this.#noted(source, leftOut, notes) }
       notes = undefined
       step.offsets.push({ source: source.topic, partition, position: (source.positions[partition] = position) })
     }

@@ -4,6 +4,7 @@
  */
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../protocol/records/record.ts'
+import { listReceipts } from '../../storage/erasure/documents.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { jsonOrUndefined } from '../../storage/json/json-or-undefined.ts'
 import { rowKeysKey } from '../../storage/paths.ts'
@@ -20,6 +21,8 @@ import { SourceReader } from './source-reader.ts'
 interface Saved {
   readonly topicId: string
   readonly ends: readonly number[]
+  /** The number of the topic's erasures, or -1 during one. An erased tombstone gives its key a row again. */
+  readonly erasures: number
   readonly seed: number
   readonly counts: number[]
   readonly sizes: readonly number[]
@@ -36,27 +39,32 @@ export class RowKeys {
   readonly #asking: Asking
   readonly #topic: TopicRecord
   readonly #hashes: KeyHashes
-  #savedEnds: readonly number[]
+  readonly #running: object
+  #erasures = 0
+  #savedEnds: readonly number[] = []
   #savedMs: number
 
-  private constructor(broker: Broker, asking: Asking, topic: TopicRecord, hashes: KeyHashes, ends: readonly number[]) {
+  private constructor(broker: Broker, asking: Asking, topic: TopicRecord, hashes: KeyHashes, running: object) {
     this.#broker = broker
     this.#asking = asking
     this.#topic = topic
     this.#hashes = hashes
-    this.#savedEnds = ends
+    this.#running = running
     this.#savedMs = asking.clock.monotonic()
   }
 
   /** The topic must have no open transaction. Throws ApiError, StoreError and StopError. */
   static async load(broker: Broker, asking: Asking, topic: TopicRecord): Promise<RowKeys> {
+    const [{ erasures: running }, { store }] = [broker.journal.state, broker.engine]
     const bounds = await boundsIn(asking, topic)
-    const stored = bounds.some(({ end }) => end > 0) ? await broker.engine.store.get(rowKeysKey(topic.location)) : null
+    const stored = bounds.some(({ end }) => end > 0) ? await store.get(rowKeysKey(topic.location)) : null
     const saved = stored && (await decoded(stored, topic, new TimeSlice(asking.clock)))
     const hashes = saved?.hashes ?? new KeyHashes(Math.floor(broker.env.random() * 2 ** 31))
-    const keys = new RowKeys(broker, asking, topic, hashes, saved?.ends ?? [])
+    const keys = new RowKeys(broker, asking, topic, hashes, running)
+    keys.#erasures = running.values().some(({ topicId }) => topicId === topic.id) ? -1 : (await listReceipts(store, topic.id)).length
+    if (saved?.erasures === keys.#erasures && keys.#erasures >= 0) keys.#savedEnds = saved.ends
     keys.isComplete = bounds.every(({ start }, at) => start <= (saved?.ends[at] ?? 0))
-    const positions = bounds.map(({ start, end }, at) => ({ offset: Math.min(end, Math.max(start, saved?.ends[at] ?? 0)), failed: 0 }))
+    const positions = bounds.map(({ start, end }, at) => ({ offset: Math.min(end, Math.max(start, keys.#savedEnds[at] ?? 0)), failed: 0 }))
     const reader = new SourceReader(asking.kafka, topic.name, [{ topic, positions }])
     while (bounds.some(({ end }, at) => positions[at]!.offset < end)) {
       const { parts, problem } = await reader.fetch(true).catch((error: unknown) => {
@@ -93,6 +101,11 @@ export class RowKeys {
     return result
   }
 
+  /** Whether the set must be loaded again, since an erasure may have changed the topic. */
+  get isStale(): boolean {
+    return this.#broker.journal.state.erasures !== this.#running
+  }
+
   get isDue(): boolean {
     return this.#asking.clock.monotonic() - this.#savedMs > Math.max(SAVE_MS, this.#hashes.bytes / SAVED_BYTES_PER_MS)
   }
@@ -104,7 +117,7 @@ export class RowKeys {
     const ends = (await boundsIn(this.#asking, this.#topic)).map(({ end }) => end)
     this.#savedMs = this.#asking.clock.monotonic()
     if (ends.every((end, at) => end === (this.#savedEnds[at] ?? 0))) return
-    const head = JSON.stringify({ topicId, ends, seed, counts, sizes: tables.map(({ byteLength }) => byteLength) })
+    const head = JSON.stringify({ topicId, ends, erasures: this.#erasures, seed, counts, sizes: tables.map(({ byteLength }) => byteLength) })
     await this.#broker.engine.store
       .put(rowKeysKey(location), [Buffer.from(`${head}\n`), ...tables.map(({ buffer }) => new Uint8Array(buffer))])
       .then(
@@ -142,7 +155,7 @@ async function decoded(
   bytes: Uint8Array,
   { id }: TopicRecord,
   slice: TimeSlice,
-): Promise<{ hashes: KeyHashes; ends: Saved['ends'] } | null> {
+): Promise<(Saved & { hashes: KeyHashes }) | null> {
   let at = bytes.indexOf(0x0a) + 1
   const saved = jsonOrUndefined(Buffer.from(bytes.subarray(0, at)).toString()) as Saved | null | undefined
   if (saved?.topicId !== id || saved.sizes.reduce((sum, size) => sum + size, at) !== bytes.length) return null
@@ -151,5 +164,5 @@ async function decoded(
     tables.push(new Float64Array(new Uint8Array(bytes.subarray(at, (at += size))).buffer))
     if (slice.isOver) await slice.next()
   }
-  return { hashes: new KeyHashes(saved.seed, tables, saved.counts), ends: saved.ends }
+  return { ...saved, hashes: new KeyHashes(saved.seed, tables, saved.counts) }
 }

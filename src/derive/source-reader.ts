@@ -1,7 +1,7 @@
 /** Fetches the committed records of the sources of a derived topic. */
 import { KafkaError, isRetriable } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/01-fetch.ts'
-import { lastOffset } from '../../protocol/records/batch.ts'
+import { NO_PRODUCER_ID, attributes, baseOffset, isControl, lastOffset, producerId, recordCount } from '../../protocol/records/batch.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { check, failure } from '../calls/calls.ts'
 import type { KafkaCalls } from '../calls/calls.ts'
@@ -14,11 +14,18 @@ export interface ReadSource {
   readonly topic: TopicRecord
   /** By partition. The reader does not advance them. */
   readonly positions: Position[]
+  /** Whether compaction may have removed a tombstone that is needed, and has not been read. */
+  mayMiss?(partition: number): boolean
+}
+
+export interface ReadPart extends FetchedPart {
+  /** The end of the partition. */
+  readonly end: number
 }
 
 export interface Fetched<Source> {
   /** The parts of each source, sorted by partition. A part with only markers or aborted records has no batches. */
-  readonly parts: ReadonlyMap<Source, FetchedPart[]>
+  readonly parts: ReadonlyMap<Source, ReadPart[]>
   /** Why a partition could not be read this time. */
   readonly problem: string | null
 }
@@ -83,7 +90,7 @@ export class SourceReader<Source extends ReadSource> {
       topics,
     })
     check(response, 'its sources')
-    const parts = new Map<Source, FetchedPart[]>()
+    const parts = new Map<Source, ReadPart[]>()
     let problem: string | null = null
     for (const { topicId, partitions } of response.responses) {
       for (const fetched of partitions) {
@@ -93,12 +100,19 @@ export class SourceReader<Source extends ReadSource> {
         if (fetched.errorCode === KafkaError.OFFSET_OUT_OF_RANGE) throw this.#lost(source.topic, partition, from, fetched.logStartOffset)
         if (isRetriable(fetched.errorCode)) problem = failure(fetched.errorCode, `topic ${source.topic.name}`).message
         else check(fetched, `topic ${source.topic.name}`)
+        const wasBehind = from !== place.end
         place.end = Math.max(place.end, fetched.lastStableOffset)
         const all = [...batchesOf(fetched)]
         const to = all.length === 0 ? from : lastOffset(all.at(-1)!.bytes, 0) + 1
         if (to <= from) continue
+        const hasGaps = (): boolean => all.reduce((sum, { bytes }) => sum + offsetsIn(bytes), 0) < to - Math.min(from, baseOffset(all[0]!.bytes, 0))
+        if (wasBehind && source.mayMiss?.(partition) === true && hasGaps())
+          throw new StopError(
+            `it has been behind for longer than delete.retention.ms of ${source.topic.name}, so compaction may have removed deletes that it has not read. ` +
+              `Derive a new topic, or go on without them: bayou derive resume ${this.#name} --skip-lost`,
+          )
         const batches = all.flatMap(({ bytes, isVisible }) => (isVisible ? [bytes] : []))
-        parts.set(source, [...(parts.get(source) ?? []), { partition, from, to, batches }])
+        parts.set(source, [...(parts.get(source) ?? []), { partition, from, to, end: place.end, batches }])
         this.#order.delete(place)
         this.#order.add(place)
       }
@@ -118,6 +132,11 @@ export class SourceReader<Source extends ReadSource> {
   }
 }
 
+/** The offsets for which a batch has a record or a marker. A control batch without a producer only fills a gap. */
+function offsetsIn(batch: Uint8Array): number {
+  return isControl(attributes(batch, 0)) && producerId(batch, 0) === NO_PRODUCER_ID ? 0 : recordCount(batch, 0)
+}
+
 function positionOf({ positions }: ReadSource, partition: number): number {
   return positions[partition]!.offset
 }
@@ -127,7 +146,7 @@ function positionOf({ positions }: ReadSource, partition: number): number {
  * Returns null if none is left.
  */
 function atPositions<Source extends ReadSource>(fetched: Fetched<Source> | null): Fetched<Source> | null {
-  const parts = new Map<Source, FetchedPart[]>()
+  const parts = new Map<Source, ReadPart[]>()
   for (const [source, all] of fetched?.parts ?? []) {
     const next = all.filter(({ partition, from }) => from === positionOf(source, partition))
     if (next.length > 0) parts.set(source, next)

@@ -37,7 +37,7 @@ test('values stay as they were written, with any line ending', () => {
         { name: 'b', partitions: 2, configs: { ...configs, 'segment.ms': '5' }, allowsDataLoss: true, line: 4 },
       ],
       schemas: [{ type: 'JSON', compatibility: 'FULL', references: [{ version: -1 }], line: 6 }],
-      derived: [{ name: 'c', sql: 'FROM b', owner: 'ann', from: 'earliest', onError: undefined }],
+      derived: [{ name: 'c', sql: 'FROM b', owner: 'ann', from: undefined, onError: undefined }],
       quotas: [
         {
           entity: { user: null, 'client-id': 'app' },

@@ -106,7 +106,8 @@ test('what derived topics lack', async t => {
     await api.call('PATCH /topics/:topic/configs', { topic: 'brief', configs: { [history]: '-2' } })
     assert.equal(await inStatus('brief'), '')
     await api.call('DELETE /topics/:topic/records', { topic: 'ledger', before: 1 })
-    for (const { warnings } of [await tried(sql), await derive('late', sql), await caughtUp(api, 'late')])
+    await assert.rejects(derive('late', sql), /keeps older records than a consumer gets/)
+    for (const { warnings } of [await tried(sql, { from: 'earliest' }), await derive('late', sql, { from: 'earliest' }), await caughtUp(api, 'late')])
       assert.match(warnings.join(), /does not get the first records of ledger/)
   })
 

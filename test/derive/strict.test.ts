@@ -20,7 +20,7 @@ test('a set of hashes agrees with a set of keys, in about 16 bytes a key', () =>
 })
 
 test('strict derived topics', async t => {
-  const { brokers, store } = await clusterOf(t, 1)
+  const { brokers, store } = await clusterOf(t, 1, { flags: { '--log-cleaner-backoff-ms': '100' } })
   const [broker, api] = [brokers[0]!, apiOf(brokers[0]!)]
   const derive = (name: string, sql: string, more = {}) => api.call('POST /derived-topics', { name, sql, ...more })
   const tried = (sql: string, more = {}) => api.call('POST /derived-topic-trials', { sql, ...more })
@@ -143,6 +143,39 @@ test('strict derived topics', async t => {
     await assert.rejects(resume('counts', { skipFailed: true }), { code: 'NO_FAILED_RECORD' })
     const twice = await tried('SELECT key, n, i FROM stock, range(2) r(i)', { configs: { 'cleanup.policy': 'compact' } })
     assert.equal(twice.failures[0].kind, 'key')
+  })
+
+  await t.test('a later member of an object that an expression takes whole fails its record, until the query is set again', async () => {
+    await create(api, 'edits', [{ old: { id: 1, at: [{ x: 1 }] }, now: { id: 1, at: [{ x: 1 }] } }])
+    const queries = {
+      whole: 'SELECT coalesce(now, old) AS row FROM edits',
+      spread: 'SELECT r.* FROM (SELECT coalesce(now, old) AS r FROM edits)',
+    }
+    for (const [name, sql] of Object.entries({ ...queries, part: 'SELECT (coalesce(now, old)).id AS id FROM edits' })) await derive(name, sql)
+    await send(api, 'edits', [{ now: { id: 2, city: null }, more: 1 }, { now: { id: 3, at: [{ x: 1, y: 2 }] } }])
+    assert.equal((await derivedValues(broker, 'part')).length, 3)
+    for (const topic of Object.keys(queries)) await stopped(api, topic, /offset 2 .* the field now /)
+    await api.call('PATCH /derived-topics/:topic', { topic: 'whole', sql: queries.whole })
+    assert.match((await derivedValues(broker, 'whole'))[2], /"y":2/)
+  })
+
+  await t.test('a topic stops if compaction may have removed a delete that it has not read', async () => {
+    const eager = { 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0', 'delete.retention.ms': '1' }
+    await api.call('POST /topics', { name: 'seats', partitions: 1, configs: { 'cleanup.policy': 'compact', ...eager } })
+    await send(api, 'seats', [{ n: 1 }], { key: 'a' })
+    await derive('taken', 'SELECT * FROM seats')
+    await caughtUp(api, 'taken')
+    await api.call('POST /derived-topics/:topic/pause', { topic: 'taken' })
+    await send(api, 'seats', [{ n: 2 }, null], { key: 'a' })
+    await eventually('compaction', async () => {
+      await send(api, 'seats', [{ n: 3 }], { key: 'b' })
+      await api.call('POST /sql', { sql: 'SELECT count(*) FROM seats' })
+      return (await api.call('GET /topics/:topic/records', { topic: 'seats', from: 'earliest' })).records[0].offset > 1
+    })
+    await resume('taken')
+    await stopped(api, 'taken', /longer than delete.retention.ms of seats/)
+    await resume('taken', { skipLost: true })
+    await caughtUp(api, 'taken')
   })
 
   await t.test('alter breaks a descendant only with force, and stops it', async () => {

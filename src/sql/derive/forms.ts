@@ -56,7 +56,7 @@ export function formWarnings({ constructs, converted, castsBytes }: Unproved, se
     )
   if (converted.length > 0)
     warnings.push(
-      `The query converts fields to fixed types${listed(converted)}. Members that producers add later are left out, times are moved to UTC, and a value of another type fails its record. To avoid that, select the fields by name, or read them with ->> or with FROM topic, unnest(list) AS u(item).`,
+      `The query converts fields to fixed types${listed(converted)}. Times are moved to UTC, and a later member or a value of another type fails its record. To avoid that, select the fields by name, or read them with ->> or with FROM topic, unnest(list) AS u(item).`,
     )
   if (castsBytes)
     warnings.push(

@@ -76,6 +76,8 @@ export interface SourceShape {
   readonly copies?: readonly Copy[]
   /** The objects that a `*` stands for, with the fields that they had when the query was set. */
   readonly stars?: readonly (FieldPath & { readonly known: readonly string[] })[]
+  /** The objects that expressions take whole, with the members that their types have. A value in any other member fails its record. */
+  readonly wholes?: readonly (FieldPath & { readonly members: Members })[]
   /** The fields in the column `textsName`. The lists of all sources have the same length, with null for a text that only others have. */
   readonly texts?: readonly (FieldText | null)[]
   /**

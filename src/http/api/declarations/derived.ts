@@ -42,7 +42,7 @@ async function planNew(declaration: DerivedDeclaration, context: PlanContext): P
   return {
     isNew: true,
     changes: Object.entries(shown).map(([key, value]) => changeText(key, undefined, value)),
-    warnings: await tryQuery(sql, { asEvents, skipFiltered, partitions, configs }, owner, context),
+    warnings: await tryQuery(sql, { from, asEvents, skipFiltered, partitions, configs }, owner, context),
     apply: () => run('POST /derived-topics', { name, sql, from, onError, asEvents, skipFiltered, partitions, configs }, owner),
   }
 }
@@ -87,7 +87,7 @@ async function planChange(
       ...fields.flatMap(([key, before, after]) => (before === after ? [] : changeText(key, before, after))),
     ],
     problems: ofTopic?.problems ?? [],
-    warnings: setsQuery ? await tryQuery(sql, { asEvents, skipFiltered, alters: name }, owner, context) : [],
+    warnings: setsQuery ? await tryQuery(sql, { from, asEvents, skipFiltered, alters: name }, owner, context) : [],
     async apply() {
       // Refused partitions or configs must not hold up the query, which may mask a further field.
       const [outcome] = await Promise.allSettled([ofTopic?.apply()])

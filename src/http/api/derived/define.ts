@@ -36,6 +36,7 @@ import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
 import { areChanges, hasDroppedDeletes, hasLostChanges, hasStates } from './deletes.ts'
 import { examplesOf } from './examples.ts'
+import { keepsHistory } from './retention.ts'
 import { commonSqlTypes, typesIn } from './query-types.ts'
 
 interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
@@ -234,13 +235,20 @@ export async function startsOf({ name }: TopicRecord, from: 'earliest' | 'latest
 export async function queryOf(
   sql: string,
   { plan, sources: topics }: Pick<Definition, 'plan' | 'sources'>,
-  from: 'earliest' | 'latest',
+  from: 'earliest' | 'latest' | undefined,
   altered: TopicRecord | null,
   context: BrokerContext,
 ): Promise<Pick<Derivation, 'sql' | 'plan' | 'owner' | 'host' | 'sources'>> {
   const [sources, before]: [DerivationSource[], Derivation | undefined] = [[], altered?.derivation]
   for (const topic of topics) {
-    const skipBelow = before?.sources.find(({ id }) => id === topic.id)?.skipBelow ?? (await startsOf(topic, from, context))
+    const known = before?.sources.find(({ id }) => id === topic.id)
+    const skipBelow = known?.skipBelow ?? (await startsOf(topic, from ?? 'earliest', context))
+    if ((known ?? from) === undefined && skipBelow.some(offset => offset > 0) && keepsHistory(topic, context.parts.broker.config))
+      throw new SqlError(
+        'invalid',
+        `the table of ${topic.name} keeps older records than a consumer gets, and a derived topic would lack them`,
+        'To start with the oldest record that a consumer gets, pass --from earliest.',
+      )
     sources.push({ id: topic.id, name: topic.name, skipBelow })
   }
   const hadOtherKeys = before !== undefined && hasHadOtherKeys(before)

@@ -12,6 +12,7 @@ import { ownerOf } from '../../../quotas/shares.ts'
 import { topicNamedBy } from '../../../security/subject-topics.ts'
 import type { Definition } from '../../../sql/derive/calls.ts'
 import { errorsTopicOf } from '../../../sql/derive/origin.ts'
+import { planOf, planText } from '../../../sql/derive/plan.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { apiErrorOf } from '../broker/sql.ts'
@@ -28,7 +29,7 @@ import { impactOf } from './descendants.ts'
 import { lastFailures } from './failures.ts'
 import { hidingSources } from './lacks.ts'
 import { historyWarnings } from './retention.ts'
-import { feeds, keyConflict } from './rules.ts'
+import { feeds, isCompacted, keyConflict } from './rules.ts'
 import { alteredShapeOf, shapeOf } from './shape.ts'
 import type { Choices, Given, Shape } from './shape.ts'
 import { lackWarnings, statusesOf, visibleDerived } from './status.ts'
@@ -70,6 +71,7 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
   async 'POST /derived-topics/:topic/resume'({ topic: name, skipLost, skipFailed }, context) {
     const topic = await derivedNamed(name, context)
     const starts = new Map<TopicId, number[]>()
+    let dropsDeletes = false
     for (const { id, name: sourceName } of topic.derivation!.sources) {
       const source = context.parts.broker.topics.byId(id)
       if (source === null)
@@ -80,6 +82,7 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
           'Undelete it, or set the query again with alter.',
         )
       if (skipLost) starts.set(id, await startsOf(source, 'earliest', context))
+      dropsDeletes ||= skipLost && isCompacted(source, context.parts.broker.config)
     }
     const resume: Change = (current, { topics }) => {
       const failed = failedRecordOf(
@@ -92,7 +95,8 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
         const skipBelow = starts.get(source.id)?.map((start, partition) => Math.max(start, source.skipBelow[partition] ?? 0))
         return skipBelow === undefined ? source : { ...source, skipBelow }
       })
-      return current.state === 'running' && !skipLost ? current : { ...inState(current, 'running'), sources, ...skipped }
+      const plan = dropsDeletes ? planText({ ...planOf(current), droppedDeletes: true }) : current.plan
+      return current.state === 'running' && !skipLost ? current : { ...inState(current, 'running'), plan, sources, ...skipped }
     }
     const what = skipLost ? 'resumed without lost records' : skipFailed ? 'resumed without a failed record' : 'resumed'
     return await statusOf(await change(topic, resume, what, context), context)

@@ -19,6 +19,8 @@ export interface Position {
   readonly offset: number
   /** The number of records that have failed so far. */
   readonly failed: number
+  /** What was written to the partition before this time has been read, or was deleted before the first step. */
+  readonly upToMs?: number | undefined
   /** It may count records of other partitions too. */
   readonly leftOut?: LeftOut | undefined
 }
@@ -42,8 +44,8 @@ export function connectAs(
 }
 
 /** Returns the metadata for a committed offset. The id distinguishes the source from an earlier topic of the same name. */
-export function metadataOf(sourceId: TopicId, { failed, leftOut }: Position): string {
-  return JSON.stringify({ id: sourceId, failed, leftOut })
+export function metadataOf(sourceId: TopicId, { failed, upToMs, leftOut }: Position): string {
+  return JSON.stringify({ id: sourceId, failed, upToMs, leftOut })
 }
 
 /**
@@ -62,7 +64,7 @@ export async function positionsOf(context: Asking, topic: TopicRecord, source: T
     const answer = answers.get(partition)!
     check(answer, `topic ${name}`)
     const noted = jsonOrUndefined(answer.metadata ?? '') as (Omit<Position, 'offset'> & { readonly id: string }) | undefined
-    const [offset, failed, leftOut] = noted?.id === id ? [answer.committedOffset, noted.failed, noted.leftOut] : [0, 0]
-    return { offset: Math.max(offset, skipBelow[partition] ?? 0), failed, leftOut }
+    const { offset = 0, failed = 0, upToMs, leftOut } = noted?.id === id ? { ...noted, offset: answer.committedOffset } : {}
+    return { offset: Math.max(offset, skipBelow[partition] ?? 0), failed, upToMs, leftOut }
   })
 }

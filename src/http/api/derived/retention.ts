@@ -54,6 +54,10 @@ export function historyWarnings(
   return warnings
 }
 
+export function keepsHistory(source: TopicRecord, config: Config): boolean {
+  return ruleOf(source, config).tableRetentionMs !== undefined
+}
+
 /** Bayou deletes nothing from an attached table. */
 function ruleOf(source: TopicRecord, config: Config): RetentionRule {
   return isAttached(source) ? {} : logConfigOf(configsOf(source), config)

@@ -102,8 +102,8 @@ async function withTexts(
 async function compileTree(connection: DuckDBConnection, bound: Bound, { declared }: Declarations, copiesParts: boolean): Promise<Result> {
   const { written, rewriter } = bound
   const statement = await statementOf(connection, bound, copiesParts)
-  const members = new UsedMembers(statement.applications)
-  const sources = await shapesOf(bound, members)
+  const members = new UsedMembers(statement.applications, rewriter.passed.spreads)
+  const sources = await shapesOf(bound, members, copiesParts)
   const shadowed = shadowedMaskIn(written, bound.outputs, sources)
   if (shadowed !== undefined)
     throw refusal(`two columns ${shadowed}`, `Leave one out, as in SELECT * EXCLUDE (${shadowed}), NULL AS ${shadowed}.`)
@@ -206,7 +206,8 @@ async function statementOf(connection: DuckDBConnection, bound: Bound, copiesPar
 }
 
 /** Returns the fields, copies and filters of each source. */
-async function shapesOf({ tree, typed, copies, sqlOf, binds }: Bound, members: UsedMembers): Promise<SourceShape[]> {
+async function shapesOf(bound: Bound, members: UsedMembers, isLenient: boolean): Promise<SourceShape[]> {
+  const { rewriter, tree, typed, copies, sqlOf, binds } = bound
   const shapes: SourceShape[] = []
   for (const [at, { named, ...shape }] of typed.entries()) {
     const [fields, filters]: [SourceShape['fields'], NonNullable<SourceShape['filters']>[number][]] = [members.narrowed(typed[at]!), []]
@@ -214,12 +215,14 @@ async function shapesOf({ tree, typed, copies, sqlOf, binds }: Bound, members: U
       const rejects = await sqlOf(select)
       if (await binds(rejects)) filters.push({ rejects, paths })
     }
+    const wholes = isLenient ? [] : members.wholes.map(path => ({ path, members: rewriter.uses[at]!.membersAt(path) }))
     const isAll = JSON.stringify(named) === JSON.stringify(fields, (name, value: unknown) => (name === 'isPartial' ? undefined : value))
     shapes.push({
       ...shape,
       fields,
       ...(!isAll && { named: named! }),
       ...(copies[at]!.length > 0 && { copies: copies[at]! }),
+      ...(wholes.length > 0 && { wholes }),
       ...(filters.length > 0 && { filters }),
     })
   }

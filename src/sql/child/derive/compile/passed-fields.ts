@@ -95,6 +95,8 @@ export class PassedFields {
   levels = 0
   /** Whether a JSON function reads the bytes of a key or value. It is known only with `positions`. */
   parsesBytes = false
+  /** Whether a star or an `unnest` may make columns of the members of a struct that the query has computed. */
+  spreads = false
   readonly unknown: Unknown[] = []
   /** The changed select items that have no alias, each with its former syntax, from which DuckDB has made the name of its column. */
   readonly unnamed = new Map<Node, Node>()
@@ -283,7 +285,9 @@ export class PassedFields {
         }
       } else {
         others.push(item)
-        hasMore ||= this.#parts.unnests(item) && (argumentsOf(item).length > 1 || argumentsOf(item).some(mayBeStruct))
+        const spreads = this.#parts.unnests(item) && (argumentsOf(item).length > 1 || argumentsOf(item).some(mayBeStruct))
+        hasMore ||= spreads
+        this.spreads ||= spreads
         add(computed(name, from.sources))
       }
     }
@@ -403,6 +407,7 @@ export class PassedFields {
     const fields = other === undefined ? fieldsOf(origin!) : null
     if (fields === null) {
       this.#use(struct)
+      this.spreads = true
       return { sources, columns: [], hasMore: true }
     }
     this.#stars[origin!.source]!.add(JSON.stringify(fieldPathOf(origin!)))

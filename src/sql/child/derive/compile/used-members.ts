@@ -6,7 +6,7 @@ import type { SourceShape, UsedField } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
 import { isExtraction, isOperation, typeOf } from '../bound-plan.ts'
 import type { BoundType, Application } from '../bound-plan.ts'
-import { isFurther, itemOf, withItem } from '../typed-fields.ts'
+import { isFurther, itemOf, withItem, writtenName } from '../typed-fields.ts'
 import { nodesOf } from '../tree.ts'
 
 /** A struct needs a member, also if the query only asks whether it is there. */
@@ -16,12 +16,16 @@ const noMember: ValueField = { name: noMemberName, type: 'boolean', field: noMem
 export class UsedMembers {
   /** The paths of the objects that `narrowed` has left whole, because an operation takes them. */
   readonly whole = new Set<string>()
+  /** The paths, by the producer's names, of the objects of which all members reach the result. `narrowed` sets them anew. */
+  wholes: string[][] = []
+  readonly #spreads: boolean
   readonly #taken = new Set<string>()
   readonly #extracted = new Set<string>()
   readonly #isKnown: boolean
 
-  /** Without `applications`, all members count as used. */
-  constructor(applications: readonly Application[] | null) {
+  /** Without `applications`, all members count as used. `spreads` is as in `PassedFields`. */
+  constructor(applications: readonly Application[] | null, spreads: boolean) {
+    this.#spreads = spreads
     this.#isKnown = applications !== null
     for (const applied of applications ?? []) {
       const [struct, member] = applied.operands
@@ -34,11 +38,12 @@ export class UsedMembers {
 
   /** Returns the fields without the members that no expression uses. The statement was bound with `named`. */
   narrowed({ fields, named = fields, exact = [] }: SourceShape): UsedField[] {
-    const narrowed = fields.map(field => this.#narrowed(field, sameIn(named, field), field.name))
+    this.wholes = []
+    const narrowed = fields.map(field => this.#narrowed(field, sameIn(named, field), [field]))
     return fields.map((field, at) => (exact.includes(field.name) ? field : narrowed[at]!))
   }
 
-  #narrowed(field: ValueField, bound: ValueField, path: string): UsedField {
+  #narrowed(field: ValueField, bound: ValueField, path: readonly ValueField[]): UsedField {
     const [type, all] = [field.type, bound.type]
     if (typeof type === 'string' || typeof all === 'string') return field
     const kind = groupKind(all)
@@ -46,13 +51,15 @@ export class UsedMembers {
     // A map keeps its values whole, since the relation of the source does not fill in their other members.
     if (item !== undefined) return kind === 'list' ? withItem(field, item) : field
     const id = idOf(all.map(({ name }) => name))
+    const isUsed = ({ name }: ValueField): boolean => this.#extracted.has(`${id}\0${folded(name)}`)
+    if (type.length === all.length && (this.#taken.has(id) || (this.#spreads && all.every(isUsed))))
+      this.wholes.push(path.map((one, depth) => writtenName(one, depth === 0)))
     if (!this.#isKnown || this.#taken.has(id)) {
-      this.whole.add(path)
+      this.whole.add(path.map(({ name }) => name).join('.'))
       return field
     }
-    const isUsed = ({ name }: ValueField): boolean => this.#extracted.has(`${id}\0${folded(name)}`)
     const kept = type.some(isFurther) ? type : type.filter(isUsed)
-    const members = kept.map(member => this.#narrowed(member, sameIn(all, member), `${path}.${member.name}`))
+    const members = kept.map(member => this.#narrowed(member, sameIn(all, member), [...path, member]))
     return { ...field, type: members.length === 0 ? [noMember] : members, isPartial: true }
   }
 }

@@ -18,10 +18,10 @@ export class NoteTaker {
   /** Whether the current record yields rows. */
   hasRows = false
   #isCounted = false
-  #leftOut = 0
+  leftOut = 0
 
   get notes(): Omit<Notes, 'examples'> {
-    return { leftOut: this.#leftOut, fields: [...this.fields], hidden: [...this.hidden] }
+    return { leftOut: this.leftOut, fields: [...this.fields], hidden: [...this.hidden] }
   }
 
   nextRecord(hasRows: boolean): void {
@@ -30,7 +30,7 @@ export class NoteTaker {
   }
 
   countLeftOut(): void {
-    if (!this.#isCounted) this.#leftOut++
+    if (!this.#isCounted) this.leftOut++
     this.#isCounted = true
   }
 }

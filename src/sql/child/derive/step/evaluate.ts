@@ -9,6 +9,7 @@ import type { StepOptions } from '../../../derive/evaluator.ts'
 import { SqlError } from '../../../errors.ts'
 import { Documents } from './documents.ts'
 import { FieldCopier } from '../json/field-copier.ts'
+import { WholeObjects } from '../json/whole-objects.ts'
 import { RowBatches } from './row-batches.ts'
 import { StepMemory } from './step-memory.ts'
 import { StepRecords } from './step-records.ts'
@@ -51,6 +52,8 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
     (shape.copies ?? shape.stars ?? shape.bare) === undefined
       ? null
       : documents.readerOf(copier, shape.copies ?? [], row => shape.copies !== undefined && outcome.rows.counts[row]! > 0)
+  const objects = new WholeObjects(shape.wholes ?? [])
+  const check = shape.wholes && documents.readerOf(objects, [], row => outcome.rows.counts[row]! > 0)
   const batches = new RowBatches(step, copier, memory, batch => writeFileSync(output, batch))
   const failures: Failure[] = []
   let result: StepResult = { ...nothing, failures }
@@ -60,6 +63,8 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
     const isBeyond = row >= outcome.end || batches.bytes > OUTPUT_BYTES_MAX
     const hasRows = !isBeyond && outcome.rows.counts[row]! > 0
     if (batches.deletes(record)) outcome.faults.delete(row)
+    if (check && hasRows && record.valueStart >= 0 && check(record, row, true) === undefined && objects.grown !== undefined)
+      outcome.faults.set(row, { kind: 'type', field: objects.grown })
     // A record that yields no row is read only so that the copier can report its field names (`notes`). One such record per step is enough.
     const isCopied = hasRows && shape.copies !== undefined
     const isRead =
