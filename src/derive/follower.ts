@@ -267,7 +267,12 @@ export class Follower implements Supervised {
       const { failed, leftOut, upToMs: beforeMs = nowMs } = source.positions[partition]!
       const readMs = offset < to || read.length === 0 ? 0 : Math.min(nowMs, maxTimestamp(read.at(-1)!, 0))
       const upToMs = offset >= end ? nowMs : Math.max(beforeMs, readMs)
-      const position = { offset, upToMs, failed: failed + (failedIn.get(partition)?.length ?? 0), leftOut: this.#noted(source, leftOut, notes) }
+      const position = {
+        offset,
+        upToMs,
+        failed: failed + (failedIn.get(partition)?.length ?? 0),
+        leftOut: this.#noted(source, leftOut, notes),
+      }
       notes = undefined
       step.offsets.push({ source: source.topic, partition, position: (source.positions[partition] = position) })
     }

@@ -117,7 +117,14 @@ export class RowKeys {
     const ends = (await boundsIn(this.#asking, this.#topic)).map(({ end }) => end)
     this.#savedMs = this.#asking.clock.monotonic()
     if (ends.every((end, at) => end === (this.#savedEnds[at] ?? 0))) return
-    const head = JSON.stringify({ topicId, ends, erasures: this.#erasures, seed, counts, sizes: tables.map(({ byteLength }) => byteLength) })
+    const head = JSON.stringify({
+      topicId,
+      ends,
+      erasures: this.#erasures,
+      seed,
+      counts,
+      sizes: tables.map(({ byteLength }) => byteLength),
+    })
     await this.#broker.engine.store
       .put(rowKeysKey(location), [Buffer.from(`${head}\n`), ...tables.map(({ buffer }) => new Uint8Array(buffer))])
       .then(
@@ -151,11 +158,7 @@ function boundsIn(asking: Asking, { name: topic, partitions }: TopicRecord): Ret
 }
 
 /** Returns null for the set of another topic, or a damaged one. */
-async function decoded(
-  bytes: Uint8Array,
-  { id }: TopicRecord,
-  slice: TimeSlice,
-): Promise<(Saved & { hashes: KeyHashes }) | null> {
+async function decoded(bytes: Uint8Array, { id }: TopicRecord, slice: TimeSlice): Promise<(Saved & { hashes: KeyHashes }) | null> {
   let at = bytes.indexOf(0x0a) + 1
   const saved = jsonOrUndefined(Buffer.from(bytes.subarray(0, at)).toString()) as Saved | null | undefined
   if (saved?.topicId !== id || saved.sizes.reduce((sum, size) => sum + size, at) !== bytes.length) return null

@@ -105,7 +105,8 @@ export class SourceReader<Source extends ReadSource> {
         const all = [...batchesOf(fetched)]
         const to = all.length === 0 ? from : lastOffset(all.at(-1)!.bytes, 0) + 1
         if (to <= from) continue
-        const hasGaps = (): boolean => all.reduce((sum, { bytes }) => sum + offsetsIn(bytes), 0) < to - Math.min(from, baseOffset(all[0]!.bytes, 0))
+        const hasGaps = (): boolean =>
+          all.reduce((sum, { bytes }) => sum + offsetsIn(bytes), 0) < to - Math.min(from, baseOffset(all[0]!.bytes, 0))
         if (wasBehind && source.mayMiss?.(partition) === true && hasGaps())
           throw new StopError(
             `it has been behind for longer than delete.retention.ms of ${source.topic.name}, so compaction may have removed deletes that it has not read. ` +

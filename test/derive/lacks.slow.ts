@@ -107,7 +107,11 @@ test('what derived topics lack', async t => {
     assert.equal(await inStatus('brief'), '')
     await api.call('DELETE /topics/:topic/records', { topic: 'ledger', before: 1 })
     await assert.rejects(derive('late', sql), /keeps older records than a consumer gets/)
-    for (const { warnings } of [await tried(sql, { from: 'earliest' }), await derive('late', sql, { from: 'earliest' }), await caughtUp(api, 'late')])
+    for (const { warnings } of [
+      await tried(sql, { from: 'earliest' }),
+      await derive('late', sql, { from: 'earliest' }),
+      await caughtUp(api, 'late'),
+    ])
       assert.match(warnings.join(), /does not get the first records of ledger/)
   })
 

@@ -151,7 +151,8 @@ test('strict derived topics', async t => {
       whole: 'SELECT coalesce(now, old) AS row FROM edits',
       spread: 'SELECT r.* FROM (SELECT coalesce(now, old) AS r FROM edits)',
     }
-    for (const [name, sql] of Object.entries({ ...queries, part: 'SELECT (coalesce(now, old)).id AS id FROM edits' })) await derive(name, sql)
+    for (const [name, sql] of Object.entries({ ...queries, part: 'SELECT (coalesce(now, old)).id AS id FROM edits' }))
+      await derive(name, sql)
     await send(api, 'edits', [{ now: { id: 2, city: null }, more: 1 }, { now: { id: 3, at: [{ x: 1, y: 2 }] } }])
     assert.equal((await derivedValues(broker, 'part')).length, 3)
     for (const topic of Object.keys(queries)) await stopped(api, topic, /offset 2 .* the field now /)

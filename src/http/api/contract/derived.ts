@@ -11,7 +11,9 @@ const sql = z
 const from = z
   .enum(['earliest', 'latest'])
   .optional()
-  .describe('Where to start reading a source topic that the derived topic has not read before. Defaults to `earliest`, unless the table of that topic keeps older records than its consumers get.')
+  .describe(
+    'Where to start reading a source topic that the derived topic has not read before. Defaults to `earliest`, unless the table of that topic keeps older records than its consumers get.',
+  )
 const onError = z
   .enum(['list', 'stop'])
   .describe('How to handle a record that fails: `stop` stops the derived topic, and `list` skips it and logs it in `TOPIC.errors`.')

@@ -68,7 +68,12 @@ export class Documents {
     const texts = (shape.texts ?? []).filter(text => text !== null)
     // Other topics may read the rows of an earlier release's plan, so these keep their form.
     const [isParsed, keepsBytes] = [parsesJson(plan), plan.isChecked !== true]
-    const whole = [...copies, ...wholes, ...stars.filter(({ path }) => path.length > 0), ...texts.filter(({ form }) => isParsed || form === 'json')]
+    const whole = [
+      ...copies,
+      ...wholes,
+      ...stars.filter(({ path }) => path.length > 0),
+      ...texts.filter(({ form }) => isParsed || form === 'json'),
+    ]
     // What expressions read from the elements is printed too, so that a value which its column cannot hold is noticed.
     const leaves = columnsOf(shape.fields).flatMap(({ fields, children }) => (children.length === 0 ? { path: fields } : []))
     const selection = selectionOf([...whole, ...leaves.filter(leaf => texts.some(({ path }) => startsWith(leaf.path, path)))], texts, 0)
