@@ -3,6 +3,7 @@ import { RecordCursor } from '../../protocol/records/record.ts'
 import { typingOf } from '../delta/typing.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import { parseMarks, parsedSchemaKey, partsOf } from '../values/auto/marks.ts'
+import { areLongs } from '../values/schema/false-ids.ts'
 import { findHeader, idEnd, idHeaders, refAt } from '../values/schema/schema-ids.ts'
 import type { SchemaRef } from '../values/schema/schema-ids.ts'
 import type { OnProgress } from './objects.ts'
@@ -23,6 +24,8 @@ export async function visitSchemaRefs(
     const named = parsedSchemaKey(partsOf(mark)[0])
     if (named !== null && named.part !== null) visit(named.ref)
   }
+  // The marks of a typed table name the schemas of those values that only look like numbers.
+  const isTyped = table !== null && typingOf(table.metadata) !== null
   const record = new RecordCursor()
   const header = { start: -1, end: -1 }
   const hasId = (start: number, end: number): boolean => start >= 0 && idEnd(record.bytes, start, end) >= 0
@@ -30,7 +33,8 @@ export async function visitSchemaRefs(
     if (start < 0) return
     findHeader(record, name, header)
     if (hasId(header.start, header.end)) visit(refAt(record.bytes, header.start))
-    else if (hasId(start, end)) visit(refAt(record.bytes, start))
+    else if (hasId(start, end) && !(isTyped && name === idHeaders.value && areLongs(record.bytes, start, end)))
+      visit(refAt(record.bytes, start))
   }
   for await (const batch of reader.batchesOf(topic, table, onProgress)) {
     // No size limit: the broker has already accepted the batch under its topic's limits.

@@ -29,6 +29,8 @@ export interface Newest {
    * GUID.
    */
   readonly layouts: ReadonlyMap<string, Layout>
+  /** The writers that have no subject with the name of this topic. */
+  readonly ofOthers: ReadonlySet<SchemaRef>
   /** If true, the registry has not answered, and newer versions may be missing. */
   readonly isDoubtful: boolean
 }
@@ -88,7 +90,10 @@ export class NewestSchemas {
         if (newest !== undefined) layouts.set(schemaKey(part, ref), newest)
       }
     }
-    return { layouts, isDoubtful }
+    const isOwn = ({ subjects, layout }: Writer): boolean =>
+      ['value', 'key', nameOf(layout)].some(suffix => subjects?.includes(`${this.#topic}-${suffix}`))
+    const ofOthers = new Set(writers.keys().filter(ref => !isOwn(writers.get(ref)!)))
+    return { layouts, ofOthers, isDoubtful }
   }
 
   /** Returns whether the registry has answered. */

@@ -19,7 +19,7 @@ const FILE_LENGTH_MAX = 32 * 1024 * 1024
 /** The subjects of schemas (`foreignRefs`). A schema joins a subject as its latest version, so an answer holds until that changes. */
 const answers = new WeakMap<SizedSchema, { readonly subjects: readonly string[]; readonly latest: SizedSchema }>()
 
-export type Layouts = Pick<SchemaLayouts, 'byRef' | 'latest' | 'subjectsOf'>
+export type Layouts = Pick<SchemaLayouts, 'byRef' | 'latest' | 'subjectsOf' | 'isLater'>
 
 export class TopicSchemas {
   readonly layouts: Layouts
@@ -105,11 +105,11 @@ export class FileLookups {
     if (this.#parts.length === 0) return void (this.schemas = schemas)
     const { newest } = this.#topic
     for (const [ref, { schema, id, length }] of found) if (typeof schema !== 'string') newest.add(ref, schema, id, length)
-    const { layouts, isDoubtful } = await newest.find(this.#parts, this.#subject)
+    const { layouts, ofOthers, isDoubtful } = await newest.find(this.#parts, this.#subject)
     this.isSilent ||= isDoubtful
     const ids = new Map(found.flatMap(([ref, { id }]) => (typeof ref === 'string' && id !== undefined ? [[ref, id] as const] : [])))
     const connect = new Map(found.flatMap(([ref, one]) => (one.connect === undefined ? [] : [[ref, one.connect] as const])))
-    this.schemas = { ...schemas, ids, connect, newest: layouts, ...(latest?.id !== undefined && { latestId: latest.id }) }
+    this.schemas = { ...schemas, ids, connect, ofOthers, newest: layouts, ...(latest?.id !== undefined && { latestId: latest.id }) }
   }
 }
 

@@ -96,8 +96,11 @@ export class SchemaRegistry implements SchemaLookup {
   }
 
   async subjectsOf({ id }: Pick<ResolvedSchema, 'id'>): Promise<readonly string[]> {
-    const uses = id === null ? [] : (await this.log.current()).uses.get(id)
-    return uses.flatMap(({ subject, isDeleted }) => (isDeleted ? [] : [subject]))
+    return id === null ? [] : (await this.versionsOf(id)).map(({ subject }) => subject)
+  }
+
+  async versionsOf(id: number): ReturnType<SchemaLookup['versionsOf']> {
+    return (await this.log.current()).uses.get(id).filter(({ isDeleted }) => !isDeleted)
   }
 
   /** The schema with an id or GUID. One that this broker knows needs no request to the store. */

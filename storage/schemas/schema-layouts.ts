@@ -73,6 +73,15 @@ export class SchemaLayouts {
     return this.#ask(`subjects ${ref}`, () => this.#deps.lookup.subjectsOf(names))
   }
 
+  /** Whether one schema is a later version than another. Ids decide only without a common subject. Undefined if the registry does not answer. */
+  isLater(id: number, than: number): Promise<boolean | undefined> {
+    return this.#ask(`order ${id} ${than}`, async () => {
+      const [own, others] = [await this.#deps.lookup.versionsOf(id), await this.#deps.lookup.versionsOf(than)]
+      const orders = own.flatMap(one => others.flatMap(other => (other.subject === one.subject ? one.version > other.version : [])))
+      return orders.length === 0 ? id > than : orders.includes(true)
+    })
+  }
+
   /** Returns undefined if the registry does not answer. */
   async #ask<T>(name: string, task: () => Promise<T>): Promise<T | undefined> {
     try {

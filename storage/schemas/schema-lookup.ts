@@ -37,6 +37,8 @@ export interface SchemaLookup {
   latest(subject: string): Promise<ResolvedSchema | null>
   /** The subjects that have a version with this schema that is not deleted. */
   subjectsOf(schema: Pick<ResolvedSchema, 'id' | 'guid'>): Promise<readonly string[]>
+  /** The same versions. */
+  versionsOf(id: number): Promise<readonly { readonly subject: string; readonly version: number }[]>
 }
 
 export const noSchemas: SchemaLookup = {
@@ -44,6 +46,7 @@ export const noSchemas: SchemaLookup = {
   byGuid: async () => null,
   latest: async () => null,
   subjectsOf: async () => [],
+  versionsOf: async () => [],
 }
 
 export const lookupMsMax = 10_000

@@ -24,6 +24,7 @@ export const subjects = new Map<string, number>()
 const layouts = {
   byRef: async (id: number) => schemas[id - FIRST_ID] ?? { schema: 'unknown-schema', length: 0 },
   latest: async (subject: string) => await layouts.byRef(subjects.get(subject) ?? 0),
+  isLater: async (id: number, than: number) => id > than,
   async subjectsOf(id: number) {
     const own = [...subjects.keys()].filter(subject => subjects.get(subject) === id)
     return own.length > 0 ? own : ['others']

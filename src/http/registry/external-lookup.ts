@@ -5,7 +5,7 @@ import type { Dependency, ResolvedSchema, SchemaLookup } from '../../../storage/
 import { RemoteError, idOfGuid, remoteSchema, versionPath } from './remote-registry.ts'
 import type { RemoteRegistry, RemoteSchema } from './remote-registry.ts'
 
-const versionList = z.array(z.object({ subject: z.string() }))
+const versionList = z.array(z.object({ subject: z.string(), version: z.number() }))
 
 export class ExternalLookup implements SchemaLookup {
   readonly #remote: RemoteRegistry
@@ -32,6 +32,10 @@ export class ExternalLookup implements SchemaLookup {
       const versions = own === null ? null : await this.#remote.get(`/schemas/ids/${own}/versions`, versionList, signal)
       return (versions ?? []).map(({ subject }) => subject)
     })
+  }
+
+  async versionsOf(id: number): ReturnType<SchemaLookup['versionsOf']> {
+    return (await this.#remote.inTime(signal => this.#remote.get(`/schemas/ids/${id}/versions`, versionList, signal))) ?? []
   }
 
   read(path: string): Promise<unknown> {

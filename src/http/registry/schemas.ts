@@ -124,6 +124,10 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
     return this.#counted(lookup => lookup.subjectsOf(schema))
   }
 
+  versionsOf(id: number): ReturnType<SchemaLookup['versionsOf']> {
+    return this.#counted(lookup => lookup.versionsOf(id))
+  }
+
   async read(path: string): Promise<unknown> {
     if (this.#isExternal) return await (await (this.#external ??= this.#openExternal())).read(path)
     await loadInSlices(this.#parts.env.clock, import.meta.url, './serve.ts')

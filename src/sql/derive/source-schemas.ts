@@ -82,7 +82,8 @@ export class SourceSchemas {
   async find(refs: readonly SchemaRef[]): Promise<void> {
     const findOne = async (ref: SchemaRef): Promise<void> => {
       const found = answered(await this.#layouts.byRef(ref))
-      if (typeof found.schema !== 'string') this.#readers.set(found, this.#readerOf(await this.#writerOf(found.id ?? ref, found.schema)))
+      if (typeof found.schema !== 'string')
+        this.#readers.set(found, await this.#readerOf(await this.#writerOf(found.id ?? ref, found.schema)))
       this.#found.set(ref, found)
     }
     await Promise.all(refs.map(findOne))
@@ -111,8 +112,8 @@ export class SourceSchemas {
   }
 
   /** Chooses as a table does, among the schemas of the query. */
-  #readerOf(writer: Writer): Layout | undefined {
-    const [known, { fields, named = fields, schemaIds }, { id = Infinity }] = [this.#known ?? [], this.#plan, writer]
+  async #readerOf(writer: Writer): Promise<Layout | undefined> {
+    const [known, { fields, named = fields, schemaIds }, { id }] = [this.#known ?? [], this.#plan, writer]
     const subject = usualSubjectOf(this.#topic, 'value', writer, this.#config.subject) ?? ''
     const latest = known.find(({ subjects }) => subjects?.includes(subject))?.layout
     // A query that is set before the first record knows only the union that lists the event types, and names its branches.
@@ -124,7 +125,10 @@ export class SourceSchemas {
     // A new top-level message of a Protobuf file can contain known ones.
     const chosen = union ?? newestOf(writer, latest, known) ?? (writer.layout.format === 'protobuf' ? latest : undefined)
     const reader = known.find(({ layout }) => layout === chosen)
-    return reader && { ...reader.layout, queried: id <= reader.id || schemaIds.includes(id) ? 'older' : 'newer' }
+    if (reader === undefined) return undefined
+    const isNewer = id === undefined || (!schemaIds.includes(id) && (await this.#layouts.isLater(id, reader.id)))
+    if (isNewer === undefined) throw new Error(NO_ANSWER)
+    return { ...reader.layout, queried: isNewer ? 'newer' : 'older' }
   }
 }
 

@@ -10,11 +10,13 @@ import type { LeafType } from '../leaf-column.ts'
 import type { ValueSchema } from '../schema-growth.ts'
 import { SchemaDispatch, wantedOf } from '../schema/schema-dispatch.ts'
 import type { Decoder } from '../schema/schema-dispatch.ts'
-import { findHeader, idHeaders } from '../schema/schema-ids.ts'
+import { areLongs, isGrpcFrame } from '../schema/false-ids.ts'
+import { findHeader, idHeaders, refAt } from '../schema/schema-ids.ts'
 import type { RecordParts, SchemaRef, Span } from '../schema/schema-ids.ts'
 import { keyParent } from '../schema/schema-readers.ts'
 import type { SchemaOptions } from '../schema/schema-readers.ts'
 import type { TypedColumns } from '../typed-columns.ts'
+import { keyOwner, schemaOwner } from '../value-fields.ts'
 import type { ColumnPath } from '../value-fields.ts'
 import { isUnread } from '../as-bytes-reasons.ts'
 import type { AsBytesReason } from '../as-bytes-reasons.ts'
@@ -44,6 +46,7 @@ export class AutoReader {
   readonly #header: Span = { start: -1, end: -1 }
   #hasDocuments = false
   #lacksSubject = false
+  #hasFalseIds = false
 
   constructor(part: RecordPart, options: SchemaOptions, schema: ValueSchema, columns: TypedColumns) {
     this.#part = part
@@ -103,7 +106,14 @@ export class AutoReader {
     const end = isKey ? record.keyEnd : record.valueEnd
     const hasNoSchema = start < end && bytes[start] === braceOpen && record.headerCount === 0 && this.#options.subject === undefined
     if (hasNoSchema) return this.#documents(bytes, start, start, end, row)
+    if (this.#hasFalseId(record, start, end)) {
+      // If later records prove that the topic uses schemas, their new columns make a backfill read this one again.
+      this.#schema.gaps.add(this.#schema.root)
+      this.#hasFalseIds = true
+      return 'no-id'
+    }
     const reason = this.#dispatch.read(record, row)
+    if (this.#hasFalseIds && this.#usesSchemas) this.#schema.encodeAgain()
     if (!isUnread(reason) || reason === 'limit') return reason
     if (this.#lacksSubject) this.#marks.add(`${subjectKey}=unknown`)
     const { body } = this.#dispatch
@@ -111,6 +121,22 @@ export class AutoReader {
     if (at >= end || bytes[at] !== braceOpen) return reason
     const asDocument = this.#documents(bytes, start, body, end, row)
     return asDocument === 'malformed' && reason !== 'no-id' ? reason : asDocument
+  }
+
+  get #usesSchemas(): boolean {
+    return this.#schema.root.byField.has(this.#part === 'key' ? keyOwner : schemaOwner)
+  }
+
+  /** Bytes of a common other form do not count as a value of another topic's schema, until the table has a row with a schema. */
+  #hasFalseId(record: RecordParts, start: number, end: number): boolean {
+    const [{ bytes }, { schemas, subject }] = [record, this.#options]
+    if (bytes[start] !== 0 || end - start <= 5 || subject !== undefined || this.#usesSchemas) return false
+    const id = refAt(bytes, start) as number
+    if (schemas?.ofOthers?.has(id) !== true) return false
+    const isProtobuf = (schemas.byRef.get(id) as Layout | undefined)?.format === 'protobuf'
+    if (!areLongs(bytes, start, end) && !(isProtobuf && isGrpcFrame(bytes, start, end, id))) return false
+    findHeader(record, idHeaders[this.#part], this.#header)
+    return this.#header.start < 0
   }
 
   #documentsOf(declared: object | undefined): Decoder {

@@ -24,6 +24,8 @@ export interface FileSchemas {
   readonly latestId?: number
   /** The ids in `byRef` that are no versions of that subject (`foreignRefs`). */
   readonly foreign?: ReadonlySet<SchemaRef>
+  /** For the format `auto`: the Avro and Protobuf schemas that have no subject with the name of this topic. */
+  readonly ofOthers?: ReadonlySet<SchemaRef>
   /** The ids of the schemas that records name by their GUID. */
   readonly ids?: ReadonlyMap<SchemaRef, number>
   /** For the format `auto`: the Kafka Connect schema that a JSON Schema describes, if it describes one. */
