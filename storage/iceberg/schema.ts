@@ -83,7 +83,7 @@ export function numberFields(columns: readonly DeltaField[]): NumberedFields {
     })
   const fields = number(columns, rootId, [])
   const lastId = paths.keys().reduce((a, b) => Math.max(a, b), 0)
-  return { fields: withDistinctPaths(fields), lastId, mapping: nameMapping(fields), leaves }
+  return { fields: withDistinctPaths(withoutReservedNames(fields)), lastId, mapping: nameMapping(fields), leaves }
 }
 
 /** Whether all fields of `before` are still there with their types, so that earlier files can be read. */
@@ -93,6 +93,19 @@ export function keepsAll(before: readonly Child[], fields: readonly Child[]): bo
   return before.every(({ id, type }) => {
     const now = byId.get(id)
     return now !== undefined && kind(now) === kind(type) && keepsAll(childrenOf(type), childrenOf(now))
+  })
+}
+
+/** Spark refuses a query that reads a column with the name of one of Iceberg's metadata columns. */
+const reservedName = /^_(file|pos|deleted|spec_id|partition|row_id|last_updated_sequence_number)$/
+
+/** Appends `_` to these names. */
+function withoutReservedNames(fields: readonly IcebergField[]): IcebergField[] {
+  return fields.map(field => {
+    let { name } = field
+    const isTaken = (other: IcebergField): boolean => other.name.toLowerCase() === name
+    if (reservedName.test(name)) while (fields.some(isTaken)) name += '_'
+    return { ...field, name }
   })
 }
 

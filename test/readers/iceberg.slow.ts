@@ -117,6 +117,21 @@ test('Iceberg readers find the rows of the Delta table', { skip: noDeltaReaders 
     ])
   })
 
+  await t.test('names with which a reader would fail on the whole table', async () => {
+    await client.create('odd', 1, { 'bayou.value.format': 'auto' })
+    const messages = [
+      { log: { level: 1 }, 'tags.element': 2, __filename: 3, pair: { metadata: 'a', value: 'b' } },
+      { 'log.level': 4, tags: [5], 'headers.element': 6 },
+    ]
+    for (const [at, message] of messages.entries()) {
+      await send('odd', Buffer.from(JSON.stringify(message)))
+      await read('odd', at + 1)
+    }
+    const [first, second] = (await read('odd', 2)).toSorted((a, b) => Number(a['offset']) - Number(b['offset']))
+    assert.partialDeepStrictEqual(first, { __filename_2: 3, pair: { metadata: 'a', value_2: 'b' }, value: null })
+    assert.partialDeepStrictEqual(second, { 'log.level_2': 4, tags_2: [5], 'headers.element_2': 6, value: null })
+  })
+
   await t.test('Avro with a list, a map and a decimal', async () => {
     const headers = { authorization: `Basic ${btoa('ann:ann-secret')}`, 'content-type': 'application/json' }
     const body = JSON.stringify({ schema: JSON.stringify(avro) })
