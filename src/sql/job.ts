@@ -142,6 +142,11 @@ export class Job {
     return names.filter(name => bytes.includes(name))
   }
 
+  /** Whether an inspected statement may be answered from some of the rows of its only table, as with a LIMIT. */
+  stopsEarly(sql: string): Promise<boolean> {
+    return this.unlessEnded(this.#parts.child.call('stopsEarly', { sql }))
+  }
+
   /** For statements of the broker only: they may write into the folder, and cannot read the rows of tables. */
   async execute(sql: string): Promise<void> {
     await this.unlessEnded(this.#parts.child.call('execute', { sql }))

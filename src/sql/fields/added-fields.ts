@@ -5,13 +5,16 @@ import { isUnread, asBytesReasons } from '../../../storage/values/as-bytes-reaso
 import { fieldName } from '../../../storage/values/value-fields.ts'
 import { repeatedPaths } from '../calls.ts'
 import type { Scope } from '../calls.ts'
+import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
 import { typedValue } from '../sql-types.ts'
 import { isOwnName, messageColumns, namedColumns, pathText, withDescendants } from './columns.ts'
 import { decodeRows, idHeader, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
-import { JsonFields, document, pointerTo } from './json-fields.ts'
+import { JsonFields, document, holds, pointerTo, valueOf } from './json-fields.ts'
+import type { JsonColumn } from './json-fields.ts'
+import { KnownFields } from './known-fields.ts'
 import { ownNamesOf, siblingLacks, siblingsOf, spellingLacks } from './other-columns.ts'
 import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
 import type { FieldServices, Findings, TopicView } from './topic-view.ts'
@@ -23,6 +26,16 @@ export interface AddedFields extends Findings {
   readonly hint?: string
 }
 
+/** The named fields of some rows. */
+interface FoundJson extends Pick<JsonFields, 'otherSpellings'> {
+  readonly columns: readonly JsonColumn[]
+  /** The number of values that are no JSON object. */
+  readonly invalid: number
+  readonly hasRepeats: boolean
+}
+
+type Kinds = Awaited<ReturnType<typeof kindsOf>>
+
 const nothing: AddedFields = { columns: [], warnings: [] }
 /** The number of messages that are sampled to find the fields of a topic. */
 const SAMPLE_ROWS = 1000
@@ -33,9 +46,14 @@ const HAS_PREFIX = `"value" < '\\x02'::BLOB`
  * `names` are the names in the statement that may be columns. Fields and types are inferred from the rows that pass the filter of the view.
  */
 export async function addFields(job: Job, view: TopicView, names: readonly string[], services: FieldServices): Promise<AddedFields> {
-  const known = new Set(view.columns.map(({ name }) => folded(name)))
-  const wanted = names.filter(name => !known.has(folded(name)) && !isOwnName(name))
+  const wanted = wantedAmong(view, names)
   if (wanted.length === 0) return nothing
+  const known = new KnownFields(view, pathsOf(view, wanted))
+  const recalled = await known.recall(async filter => {
+    const found = await plainJsonIn(job, { ...view, filter }, wanted, 'all')
+    return found !== null && isClean(found) ? found.columns : null
+  })
+  if (recalled !== null) return await addJson(job, view, { columns: recalled, invalid: 0, hasRepeats: false, otherSpellings: [] })
   const rows = `${view.rows} WHERE ${view.filter} AND ${HAS_VALUE}`
   const all = await kindsOf(job, rows, view, wanted)
   // Until the topic has the format `auto`, plain JSON keeps the types that DuckDB finds: a time is text, for example.
@@ -43,11 +61,45 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
   const ofSchemas = all.withId > 0 || isAuto ? await decodeRows(job, { from: rows }, asAuto(view), services) : null
   if (ofSchemas !== null && (isAuto || unreadOf(ofSchemas) < all.count - all.objects))
     return await addDecoded(job, view, wanted, ofSchemas, all.kind)
-  const added = await addJson(job, view, wanted, all.count - all.objects, all.repeats > 0)
+  const found = await jsonIn(job, view, wanted, all, 'all')
+  if (found.columns.length > 0 && all.withId === 0 && isClean(found)) known.remember(found.columns)
+  const added = await addJson(job, view, found)
   if (added.columns.length > 0 || all.objects === 0) return added
   if (all.envelopes > 0) return await addDecoded(job, view, wanted, await decodeRows(job, { from: rows }, asAuto(view), services), 'JSON')
   const keys = `SELECT DISTINCT unnest(json_keys(${document})) FROM (FROM ${rows} LIMIT ${SAMPLE_ROWS}) ORDER BY 1`
   return { ...added, hint: hintOf(view, 'JSON', (await job.select(keys, SAMPLE_ROWS)).rows.flat() as string[]) }
+}
+
+/**
+ * Runs a statement that may stop early, as with a LIMIT, with the types of the first rows. Its result counts if these types hold the rows
+ * that it has read. Returns null otherwise, and for messages other than plain JSON. The view then needs `addFields`.
+ */
+export async function selectEarly<T>(
+  job: Job,
+  view: TopicView,
+  names: readonly string[],
+  sql: string,
+  select: () => Promise<T>,
+): Promise<{ readonly result: T; readonly added: AddedFields } | null> {
+  const wanted = wantedAmong(view, names)
+  const rowCount = view.table.files.reduce((sum, { records = Infinity }) => sum + records, 0)
+  if (wanted.length === 0 || rowCount <= SAMPLE_ROWS) return null
+  try {
+    const first = { ...view, rows: `(FROM ${view.rows} WHERE ${view.filter} LIMIT ${SAMPLE_ROWS})` }
+    const guess = await plainJsonIn(job, first, wanted, 'all')
+    if (guess === null || guess.columns.length === 0) return null
+    await show(job, view, guess)
+    if (!(await job.stopsEarly(sql))) return null
+    const result = await select()
+    const read = await plainJsonIn(job, view, wanted, 'covered')
+    if (read === null || (read.hasRepeats && !guess.hasRepeats) || !holds(guess.columns, read.columns)) return null
+    if (read.otherSpellings.length + guess.otherSpellings.length > 0) return null
+    return { result, added: await addJson(job, view, { ...guess, invalid: read.invalid }) }
+  } catch (error) {
+    // The types of all rows may be the right ones.
+    if (error instanceof SqlError && error.kind === 'invalid') return null
+    throw error
+  }
 }
 
 /**
@@ -87,7 +139,7 @@ function hasId({ auto }: TopicView): string {
   return auto.subject === undefined ? `(${HAS_PREFIX} OR ${idHeader} IS NOT NULL)` : 'true'
 }
 
-async function kindsOf(job: Job, rows: string, view: TopicView, names: readonly string[]) {
+async function kindsOf(job: Job, rows: string, view: TopicView, names: readonly string[], scope: Scope = 'all') {
   const counts = [
     'count(*)',
     `count(*) FILTER (${hasId(view)})`,
@@ -95,7 +147,11 @@ async function kindsOf(job: Job, rows: string, view: TopicView, names: readonly 
     `count(${repeatedPaths}(document::VARCHAR, ${literal(JSON.stringify([...names, ...names.map(fieldName)]))}))`,
     `count(*) FILTER (CASE WHEN contains(document, '"payload"') THEN json_exists(document, '/schema/type') END)`,
   ]
-  const found = await job.select(`SELECT ${counts.join(', ')} FROM (SELECT "value", "headers", ${document} AS document FROM ${rows})`, 1)
+  const found = await job.select(
+    `SELECT ${counts.join(', ')} FROM (SELECT "value", "headers", ${document} AS document FROM ${rows})`,
+    1,
+    scope,
+  )
   const [count, withId, objects, repeats, envelopes] = found.rows[0] as [number, number, number, number, number]
   return { count, withId, objects, repeats, envelopes, kind: withId === 0 ? 'JSON' : 'messages with a registered schema' }
 }
@@ -104,28 +160,57 @@ function unreadOf({ asBytes }: DecodedRows): number {
   return asBytesReasons.filter(isUnread).reduce((sum, reason) => sum + (asBytes[reason] ?? 0), 0)
 }
 
-async function addJson(job: Job, view: TopicView, names: readonly string[], invalid: number, hasRepeats: boolean): Promise<AddedFields> {
+function wantedAmong(view: TopicView, names: readonly string[]): string[] {
+  const known = new Set(view.columns.map(({ name }) => folded(name)))
+  return names.filter(name => !known.has(folded(name)) && !isOwnName(name))
+}
+
+/** Returns the names, each with the fields below it that the statement needs. */
+function pathsOf(view: TopicView, names: readonly string[]): (readonly string[])[] {
   const used = Map.groupBy(
     view.uses.flatMap(({ paths }) => paths),
     ([name]) => name,
   )
   const isWhole = view.uses.some(({ stars, rowNames }) => stars.length + rowNames.length > 0)
-  const paths = names.flatMap(name => {
+  return names.flatMap(name => {
     const below = used.get(name) ?? []
     return isWhole || below.length === 0 ? [[name]] : below
   })
-  const json = new JsonFields(job, `${view.rows} WHERE ${view.filter}`, hasRepeats)
-  const columns = await json.columnsFor(paths)
-  if (columns.length === 0) return nothing
-  const values = columns.map(({ name, value }) => `${value} AS ${identifier(name)}`)
+}
+
+/** Returns null if a value may have a schema, or if the topic is about to get the columns of `auto`. */
+async function plainJsonIn(job: Job, view: TopicView, names: readonly string[], scope: Scope): Promise<FoundJson | null> {
+  if (view.values?.format === 'auto') return null
+  const kinds = await kindsOf(job, `${view.rows} WHERE ${view.filter} AND ${HAS_VALUE}`, view, names, scope)
+  return kinds.withId > 0 ? null : await jsonIn(job, view, names, kinds, scope)
+}
+
+async function jsonIn(job: Job, view: TopicView, names: readonly string[], kinds: Kinds, scope: Scope): Promise<FoundJson> {
+  const json = new JsonFields(job, `${view.rows} WHERE ${view.filter}`, kinds.repeats > 0, scope)
+  const columns = await json.columnsFor(pathsOf(view, names))
+  return { columns, invalid: kinds.count - kinds.objects, hasRepeats: kinds.repeats > 0, otherSpellings: json.otherSpellings }
+}
+
+function isClean({ invalid, hasRepeats, otherSpellings }: FoundJson): boolean {
+  return invalid === 0 && !hasRepeats && otherSpellings.length === 0
+}
+
+async function show(job: Job, view: TopicView, { columns, hasRepeats }: FoundJson): Promise<void> {
+  const values = columns.map(column => `${valueOf(column, hasRepeats)} AS ${identifier(column.name)}`)
   await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS SELECT *, ${values.join(', ')} FROM (${view.select})`)
+}
+
+async function addJson(job: Job, view: TopicView, found: FoundJson): Promise<AddedFields> {
+  const { columns, invalid } = found
+  if (columns.length === 0) return nothing
+  await show(job, view, found)
   const added = columns.map(({ name }) => name).toSorted()
   const warnings = [
     `${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from the JSON in value` +
       `${invalid > 0 ? ` (values that are no JSON: ${invalid})` : ''}. ${adviceOf(view)}`,
   ]
   const lacks: string[] = []
-  for (const { taken, other } of json.otherSpellings.slice(0, 10)) {
+  for (const { taken, other } of found.otherSpellings.slice(0, 10)) {
     const has = (path: readonly string[]): string => `json_exists(${document}, ${pointerTo(path)})`
     const [[count]] = (
       await job.select(`SELECT count(*) FROM ${view.rows} WHERE ${view.filter} AND ${has(other)} AND NOT ${has(taken)}`, 1)

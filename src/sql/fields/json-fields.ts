@@ -1,20 +1,23 @@
 /** Makes columns of the fields that a statement names, on a topic whose JSON is only in `value`. DuckDB parses it. */
 import { fieldName } from '../../../storage/values/value-fields.ts'
 import { lastValues } from '../calls.ts'
+import type { Scope } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, literal } from '../sql-text.ts'
 import { pathText } from './columns.ts'
+import { isNumber, joinedStructure, withEmptyObjects } from './json-structures.ts'
+import type { Structure } from './json-structures.ts'
 
-/** A description of JSON types, in the form that DuckDB's `json_transform` takes. */
-type Structure = string | Structure[] | { [key: string]: Structure }
 /** Keys; null stands for the elements of an array. */
 type JsonPath = readonly (string | null)[]
 
 export interface JsonColumn {
   readonly name: string
-  /** The SQL expression that extracts the field from the column `value`. */
-  readonly value: string
+  readonly key: string
+  readonly structure: Structure
+  /** Whether some values have numbers that a DOUBLE may round. */
+  readonly hasLongNumbers: boolean
 }
 
 export const valueText = `ltrim(decode("value", 'replace'), chr(65279))`
@@ -23,20 +26,42 @@ export const document = `TRY_CAST(${valueText} AS JSON)`
 const KEYS_MAX = 1000
 /** A field whose structure takes more characters than this, such as a map with ids as keys, does not become a struct with all its keys. */
 const STRUCTURE_LENGTH_MAX = 10_000
+/** Nor does a field whose values have more structures than this. */
+const STRUCTURES_MAX = 2000
 const DIGITS_MAX = 38
+
+/** Returns the SQL for the JSON of a value. `hasRepeats` says whether one of the messages repeats a field. */
+function documentOf(hasRepeats: boolean): string {
+  return hasRepeats ? `coalesce(TRY_CAST(${lastValues}(${valueText}) AS JSON), ${document})` : document
+}
+
+/** Returns the SQL expression that extracts a field from the column `value`. */
+export function valueOf({ key, structure }: JsonColumn, hasRepeats: boolean): string {
+  return `json_transform(${documentOf(hasRepeats)} -> ${pointerTo([key])}, ${literal(JSON.stringify(structure))})`
+}
+
+/** Whether these columns lose nothing of the values that have the `others`. */
+export function holds(columns: readonly JsonColumn[], others: readonly JsonColumn[]): boolean {
+  return others.every(({ name, key, structure, hasLongNumbers }) => {
+    const own = columns.find(column => column.name === name && column.key === key)?.structure
+    return own !== undefined && JSON.stringify(own) === JSON.stringify(hasLongNumbers ? structure : joinedStructure(own, structure))
+  })
+}
 
 export class JsonFields {
   /** Keys that differ only in case from those that became columns or fields. */
   readonly otherSpellings: { readonly taken: readonly string[]; readonly other: readonly string[] }[] = []
   readonly #job: Job
-  readonly #document: string
+  readonly #scope: Scope
+  /** The top-level keys that have long numbers. */
+  readonly #long = new Set<string>()
   readonly #documents: string
 
-  /** `rows` is a relation with the column `value`. `hasRepeats` says whether one of its messages repeats a field. */
-  constructor(job: Job, rows: string, hasRepeats: boolean) {
+  /** `rows` is a relation with the column `value`. */
+  constructor(job: Job, rows: string, hasRepeats: boolean, scope: Scope) {
     this.#job = job
-    this.#document = hasRepeats ? `coalesce(TRY_CAST(${lastValues}(${valueText}) AS JSON), ${document})` : document
-    this.#documents = `(SELECT ${this.#document} AS document FROM ${rows})`
+    this.#scope = scope
+    this.#documents = `(SELECT ${documentOf(hasRepeats)} AS document FROM ${rows})`
   }
 
   /** `paths`: names of columns, each with the fields below it that are needed. Those that no message has are left out. */
@@ -54,7 +79,7 @@ export class JsonFields {
     for (const [at, { key, name }] of wanted.entries()) {
       if (columns.has(name)) continue
       const structure = await this.#fitted([key], described[at]!, restsOf(paths, name))
-      columns.set(name, { name, value: `json_transform(${this.#document} -> ${pointerTo([key])}, ${literal(JSON.stringify(structure))})` })
+      columns.set(name, { name, key, structure, hasLongNumbers: this.#long.has(key) })
     }
     return [...columns.values()]
   }
@@ -70,6 +95,7 @@ export class JsonFields {
     const { rows } = await this.#job.select(
       `SELECT DISTINCT name FROM (${all}) WHERE lower(name) IN (${wanted.join(', ')}) ORDER BY 1`,
       KEYS_MAX,
+      this.#scope,
     )
     const named = new Set(names.map(folded))
     const found = (rows.flat() as string[]).filter(key => named.has(folded(key)))
@@ -88,21 +114,25 @@ export class JsonFields {
   /** Returns the type of all values at each path, with numeric types in which no value is rounded. */
   async #describe(paths: readonly (readonly string[])[]): Promise<Structure[]> {
     if (paths.length === 0) return []
-    const aggregates = paths.flatMap(path => {
-      const value = `(document -> ${pointerTo(path)})`
-      const structure = `json_group_structure(${value})`
-      return [
-        `CASE WHEN length(${structure}) <= ${STRUCTURE_LENGTH_MAX} THEN ${structure} ELSE '"JSON"' END`,
-        `bool_or(regexp_matches(${value}, '(^|[^.\\d])\\d{16}'))`,
-      ]
-    })
-    const row = await this.#row(aggregates)
+    // `json_group_structure` would keep all values in memory, so DuckDB only lists the different structures.
+    const found = `SELECT json_extract(document, [${paths.map(pointerTo).join(', ')}]) AS found, row_number() OVER () AS n FROM ${this.#documents}`
+    const values = `SELECT unnest(found) AS v, unnest(range(${paths.length})) AS place, n FROM (${found})`
+    const nulled = `CASE WHEN contains(v, '{}') THEN json_structure(replace(v, '{}', 'null')) END`
+    const kinds = `place, json_structure(v), ${nulled}, bool_or(length(v) > 15 AND regexp_matches(v, '(^|[^.\\d])\\d{16}'))`
+    const sql = `SELECT ${kinds} FROM (${values}) WHERE v IS NOT NULL GROUP BY ALL ORDER BY min(n)`
+    const { rows, cutAt } = await this.#job.select(sql, STRUCTURES_MAX, this.#scope)
+    if (cutAt !== null && paths.length === 1) return ['JSON']
     const structures: Structure[] = []
     for (const [at, path] of paths.entries()) {
-      const structure = JSON.parse(row[2 * at] as string) as Structure
-      // DuckDB would choose unsigned numbers, whose differences overflow.
-      const signed = mapNumbers(structure, path, type => (type === 'DOUBLE' ? type : 'BIGINT'))
-      structures.push(row[2 * at + 1] === true ? await this.#withLongNumbers(path, signed) : signed)
+      const own = (rows as [number, string, string | null, boolean][]).filter(([place]) => place === at)
+      if (cutAt !== null) structures.push(...(await this.#describe([path])))
+      else {
+        // DuckDB would choose unsigned numbers, whose differences overflow.
+        const signed = mapNumbers(structureOf(own), path, type => (type === 'DOUBLE' ? type : 'BIGINT'))
+        const isLong = own.some(row => row[3])
+        if (isLong) this.#long.add(path[0]!)
+        structures.push(isLong ? await this.#withLongNumbers(path, signed) : signed)
+      }
     }
     return structures
   }
@@ -147,8 +177,19 @@ export class JsonFields {
   }
 
   async #row(aggregates: readonly string[]): Promise<unknown[]> {
-    return (await this.#job.select(`SELECT ${aggregates.join(', ')} FROM ${this.#documents}`, 1)).rows[0]!
+    return (await this.#job.select(`SELECT ${aggregates.join(', ')} FROM ${this.#documents}`, 1, this.#scope)).rows[0]!
   }
+}
+
+function structureOf(rows: readonly (readonly [place: number, structure: string, nulled: string | null, ...unknown[]])[]): Structure {
+  let joined: Structure = 'NULL'
+  for (const [, text, nulled] of rows) {
+    if (text.length > STRUCTURE_LENGTH_MAX) return 'JSON'
+    const structure = JSON.parse(text) as Structure
+    joined = joinedStructure(joined, nulled === null ? structure : withEmptyObjects(structure, JSON.parse(nulled) as Structure))
+    if (JSON.stringify(joined).length > STRUCTURE_LENGTH_MAX) return 'JSON'
+  }
+  return joined
 }
 
 function restsOf(paths: readonly (readonly string[])[], name: string): string[][] {
@@ -157,7 +198,7 @@ function restsOf(paths: readonly (readonly string[])[], name: string): string[][
 }
 
 function mapNumbers(structure: Structure, path: JsonPath, map: (type: string, path: JsonPath) => string): Structure {
-  if (typeof structure === 'string') return /^(U?BIGINT|HUGEINT|DOUBLE)$/.test(structure) ? map(structure, path) : structure
+  if (typeof structure === 'string') return isNumber(structure) ? map(structure, path) : structure
   if (Array.isArray(structure)) return structure.map(element => mapNumbers(element, [...path, null], map))
   return Object.fromEntries(Object.entries(structure).map(([key, inner]) => [key, mapNumbers(inner, [...path, key], map)]))
 }
@@ -170,7 +211,7 @@ function withValidKeys(structure: Structure): Structure {
 
 function hasValidKeys(object: object): boolean {
   const keys = Object.keys(object)
-  return keys.every(key => key !== '' && !key.includes('\0')) && new Set(keys.map(folded)).size === keys.length
+  return keys.length > 0 && keys.every(key => key !== '' && !key.includes('\0')) && new Set(keys.map(folded)).size === keys.length
 }
 
 /** Returns a JSON Pointer (RFC 6901) as a SQL literal. */

@@ -13,7 +13,7 @@ import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
-import { addFields, hiddenColumns } from './added-fields.ts'
+import { addFields, hiddenColumns, selectEarly } from './added-fields.ts'
 import type { AddedFields } from './added-fields.ts'
 import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn, withDescendants } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
@@ -89,6 +89,7 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
     // The rows that pass the statement's filter may all lack a field, so the second attempt looks for it in all rows.
     ...(ofBytes.some(({ filter }) => filter !== 'true') ? [() => add(inspection.columnNames, unfiltered)] : []),
   ]
+  let mayEndEarly = views.length === 1
   const run = async (): Promise<T> => {
     try {
       return await select()
@@ -100,6 +101,13 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
         return await run()
       }
       if (!(error instanceof SqlError && UNKNOWN_NAME.test(error.message))) throw withTypeHint(error, views)
+      const only = mayEndEarly && added.get(views[0]!)?.columns.length === 0 ? views[0]! : null
+      mayEndEarly = false
+      const early = only && (await selectEarly(job, only, inspection.columnNames, parts.renamed, select))
+      if (early !== null) {
+        added.set(only!, early.added)
+        return early.result
+      }
       const remedy = remedies.shift()
       if (remedy === undefined) throw new SqlError('invalid', error.message, unknownNameHint(parts, added, error.message))
       await remedy()

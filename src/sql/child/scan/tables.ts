@@ -84,14 +84,29 @@ export class Tables {
     }
   }
 
+  async stopsEarly(sql: string): Promise<boolean> {
+    await this.#connection.run('BEGIN')
+    try {
+      const scans = await this.#scansOf({ sql, limit: 1 })
+      return scans.length === 1 && scans[0]!.stop !== null
+    } finally {
+      await this.#connection.run('ROLLBACK')
+    }
+  }
+
+  /** Call it in a transaction, since it points the views at their stand-ins. */
+  async #scansOf({ sql, limit }: Pick<Statement, 'sql' | 'limit'>): Promise<readonly Scan[]> {
+    for (const { table } of this.#mounted) await showStandIn(this.#connection, table)
+    const standIns = new Map(this.#mounted.map(({ table }) => [standInOf(table), columnsOf(table)]))
+    return await scansOf(this.#connection, sql, limit, standIns)
+  }
+
   /** Runs the statement in a transaction that is rolled back. Of the tables in `whole`, all columns are fetched. */
   async #inTransaction<T extends Selected>(statement: Statement, run: () => Promise<T>, whole: ReadonlySet<Mounted>): Promise<T> {
     const connection = this.#connection
     await connection.run('BEGIN')
     try {
-      for (const { table } of this.#mounted) await showStandIn(connection, table)
-      const standIns = new Map(this.#mounted.map(({ table }) => [standInOf(table), columnsOf(table)]))
-      const scans = await scansOf(connection, statement.sql, statement.limit, standIns)
+      const scans = await this.#scansOf(statement)
       const readings = this.#mounted.map((mounted): Reading => {
         const need = needOf(mounted, scans, statement, whole.has(mounted))
         return { mounted, selection: new Selection(mounted.table, need, mounted.local, this.#supply) }

@@ -1,0 +1,33 @@
+/** The types of JSON values, in the form that DuckDB's `json_structure` returns and `json_transform` takes. */
+
+export type Structure = string | Structure[] | { [key: string]: Structure }
+
+const NUMBER = /^(U?BIGINT|HUGEINT|DOUBLE)$/
+
+export function isNumber(structure: Structure): boolean {
+  return typeof structure === 'string' && NUMBER.test(structure)
+}
+
+/** Returns the structure that holds the values of both. Values of different kinds are `JSON`. */
+export function joinedStructure(a: Structure, b: Structure): Structure {
+  if (a === b || b === 'NULL') return a
+  if (a === 'NULL') return b
+  if (typeof a === 'string' || typeof b === 'string')
+    return !isNumber(a) || !isNumber(b) ? 'JSON' : a === 'DOUBLE' || b === 'DOUBLE' ? 'DOUBLE' : 'BIGINT'
+  if (Array.isArray(a) || Array.isArray(b)) return Array.isArray(a) && Array.isArray(b) ? [joinedStructure(a[0]!, b[0]!)] : 'JSON'
+  const members = new Map(Object.entries(a))
+  for (const [key, inner] of Object.entries(b)) members.set(key, joinedStructure(members.get(key) ?? 'NULL', inner))
+  return Object.fromEntries(members)
+}
+
+/**
+ * DuckDB says `JSON` for an empty object, as for values of different kinds. `nulled` is the structure of the same value with null in place
+ * of its empty objects, which tells the two apart.
+ */
+export function withEmptyObjects(structure: Structure, nulled: Structure | undefined): Structure {
+  if (structure === 'JSON' && nulled === 'NULL') return {}
+  if (typeof structure === 'string' || typeof nulled !== 'object') return structure
+  if (Array.isArray(structure)) return [withEmptyObjects(structure[0]!, (nulled as Structure[])[0])]
+  const others = new Map(Object.entries(nulled))
+  return Object.fromEntries(Object.entries(structure).map(([key, inner]) => [key, withEmptyObjects(inner, others.get(key))]))
+}

@@ -1,0 +1,70 @@
+/** Fields of JSON on a topic of bytes get types that hold every row which a statement reads, however few rows are examined. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Job } from '../../src/sql/job.ts'
+import { apiOf, clusterOf, create, send } from '../derive/support.ts'
+
+const bytes = { 'bayou.value.format': 'bytes' }
+
+test('JSON in a topic of bytes', async t => {
+  const api = apiOf((await clusterOf(t, 1, { flags: { '--table-compaction-enable': 'false' } })).brokers[0]!)
+  const query = (sql: string) => api.call('POST /sql', { sql })
+  const rows = async (sql: string) => (await query(sql)).rows
+  await create(
+    api,
+    'rides',
+    Array.from({ length: 1000 }, (_, ride) => ({ ride, fare: 1 })),
+    bytes,
+  )
+  await send(api, 'rides', [{ ride: 1000, fare: 1 }])
+  await rows('SELECT count(*) FROM rides')
+  await send(api, 'rides', [{ ride: 1001, fare: 1.5, tip: 2 }])
+
+  await t.test('a LIMIT reads only the first file', async () => {
+    const { rows: found, tables } = await query('SELECT ride, fare FROM rides LIMIT 1')
+    assert.deepEqual([found, tables[0].files], [[[0, 1]], 1])
+  })
+
+  await t.test('a later row with another type or a new field counts', async () => {
+    assert.deepEqual(await rows('SELECT fare FROM rides WHERE ride = 1001 LIMIT 1'), [[1.5]])
+    assert.deepEqual(await rows('SELECT ride, tip FROM rides WHERE tip > 0 LIMIT 1'), [[1001, 2]])
+  })
+
+  await t.test('a repeated statement examines only new files, and follows their types', async () => {
+    const sql = 'SELECT max(ride) FROM rides'
+    assert.deepEqual(await rows(sql), [[1001]])
+    const select = t.mock.method(Job.prototype, 'select')
+    await send(api, 'rides', [{ ride: 1002 }])
+    assert.deepEqual(await rows(sql), [[1002]])
+    const parsing = select.mock.calls.map(call => call.arguments[0]).filter(text => text.includes('AS JSON'))
+    assert.deepEqual(
+      parsing.filter(text => !/LIMIT 1000|_file IN \(\d+\)/.test(text)),
+      [],
+    )
+    await send(api, 'rides', [{ ride: 1002.5 }])
+    assert.deepEqual(await rows(sql), [[1002.5]])
+  })
+
+  await t.test('an empty object is one of a struct, and values of different kinds are JSON', async () => {
+    const messages = [
+      { bike: {}, stops: [], mixed: {}, none: {} },
+      { bike: { model: '{}' }, stops: [{}, { dock: 1 }], mixed: 1 },
+    ]
+    await create(api, 'shapes', messages, bytes)
+    const types = ['bike', 'stops', 'mixed', 'none'].map(name => `typeof(${name})`).join(', ')
+    assert.deepEqual(await rows(`SELECT ${types} FROM shapes LIMIT 1`), [
+      ['STRUCT(model VARCHAR)', 'STRUCT(dock BIGINT)[]', 'JSON', 'JSON'],
+    ])
+  })
+
+  await t.test('an object with ids as keys stays JSON', async () => {
+    await api.call('POST /topics', { name: 'votes', partitions: 1, configs: bytes })
+    for (let from = 0; from < 3000; from += 1000)
+      await send(
+        api,
+        'votes',
+        Array.from({ length: 1000 }, (_, n) => ({ n: from + n, users: { [`u${from + n}`]: 1 } })),
+      )
+    assert.deepEqual(await rows('SELECT max(n), any_value(typeof(users)) FROM votes'), [[2999, 'JSON']])
+  })
+})
