@@ -1,6 +1,7 @@
 /** The schemas that the files of a topic are encoded with. The encoder reports the ids that it lacks, and they are looked up here. */
 import { SchemaCache } from '../schemas/schema-cache.ts'
 import type { SchemaLayouts, SizedSchema } from '../schemas/schema-layouts.ts'
+import { unknownMax } from '../values/auto/marks.ts'
 import type { RecordPart } from '../values/auto/marks.ts'
 import type { SchemaRef } from '../values/schema/schema-ids.ts'
 import type { FileSchemas } from '../values/schema/schema-readers.ts'
@@ -72,9 +73,13 @@ export class FileLookups {
     return wanted.length > 0 && this.#rounds < ROUNDS_MAX && this.#length < FILE_LENGTH_MAX
   }
 
-  /** Looks up ids. Returns whether one has a schema, so that the file has to be encoded again. */
-  async find(wanted: readonly SchemaRef[]): Promise<boolean> {
-    const all = await Promise.all(wanted.map(async ref => [ref, await this.#topic.layouts.byRef(ref)] as const))
+  /** Looks up ids. Returns whether one has a schema, so that the file has to be encoded again. `isGuess`: they are from `wantedOf`. */
+  async find(wanted: readonly SchemaRef[], isGuess = false): Promise<boolean> {
+    const lookUp = (refs: readonly SchemaRef[]): Promise<(readonly [SchemaRef, SizedSchema])[]> =>
+      Promise.all(refs.map(async ref => [ref, await this.#topic.layouts.byRef(ref)] as const))
+    // Arbitrary bytes look like many ids. In a topic without a known schema, the most likely ones decide whether the others are looked up.
+    const first = await lookUp(isGuess && this.#found.size === 0 ? wanted.slice(0, unknownMax) : wanted)
+    const all = first.every(([, { schema }]) => schema === 'unknown-schema') ? first : [...first, ...(await lookUp(wanted.slice(first.length)))]
     let real = 0
     for (const [ref, found] of all) {
       if (this.#length >= FILE_LENGTH_MAX) break

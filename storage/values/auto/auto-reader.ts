@@ -94,6 +94,7 @@ export class AutoReader {
   isPlain(record: RecordParts): boolean {
     const { bytes, valueStart, valueEnd } = record
     if (valueStart === valueEnd || firstBytes[bytes[valueStart]!] === 1 || this.#options.subject !== undefined) return false
+    if (record.headerCount === 0) return true
     findHeader(record, idHeaders.value, this.#header)
     return this.#header.start < 0
   }

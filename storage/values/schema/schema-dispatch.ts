@@ -104,6 +104,7 @@ export class SchemaDispatch {
   readonly #lastGuid = new Uint8Array(17)
   #guid = ''
   #last: Decoders | null = null
+  #lastUnknown: SchemaRef | null = null
 
   constructor(part: keyof typeof idHeaders, supply: SchemaSupply) {
     this.#part = part
@@ -162,10 +163,12 @@ export class SchemaDispatch {
 
   #decodersOf(ref: SchemaRef): Decoders | undefined {
     if (this.#last?.ref === ref) return this.#last
+    if (ref === this.#lastUnknown) return undefined
     let decoders = this.#known.get(ref)
     if (decoders !== undefined) return (this.#last = decoders)
     const schema = this.#supply.find(ref)
-    if (schema !== undefined) this.#known.set(ref, (decoders = new Decoders(schema, this.#supply, ref)))
+    if (schema === undefined) this.#lastUnknown = ref
+    else this.#known.set(ref, (decoders = new Decoders(schema, this.#supply, ref)))
     return decoders
   }
 

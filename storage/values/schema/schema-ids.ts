@@ -28,7 +28,7 @@ export function refAt(bytes: Uint8Array, start: number): SchemaRef {
 /** Prints 16 bytes as a GUID. */
 export function guidOf(bytes: Uint8Array): string {
   const hex = Buffer.from(bytes.buffer, bytes.byteOffset, 16).toString('hex')
-  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
 }
 
 /** Reads message indexes into `indexes`: their number and each of them, as zigzag varints. Returns their end, or -1 if there are none. */
