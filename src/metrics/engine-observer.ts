@@ -2,14 +2,16 @@
 import type { EngineObserver } from '../../storage/engine/engine-dependencies.ts'
 import type { Env } from '../../storage/env.ts'
 import { isUnread } from '../../storage/values/as-bytes-reasons.ts'
-import type { AsBytesReason } from '../../storage/values/as-bytes-reasons.ts'
+import type { AsBytesCounts, AsBytesReason } from '../../storage/values/as-bytes-reasons.ts'
 import type { FlushTroubles } from '../http/flush-troubles.ts'
 import { RateLimiter } from '../logging/logging.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Metrics } from './metrics.ts'
 
-/** Text and bytes can begin like JSON or like the id of a schema. */
-const plainReasons: readonly string[] = ['no-id', 'malformed', 'unknown-schema'] satisfies AsBytesReason[]
+/** The reasons that text and bytes have too. They can all begin like the id of a schema, but few begin like JSON. */
+function plainReasonsOf({ malformed = 0 }: AsBytesCounts, rows: number): string[] {
+  return ['no-id', 'unknown-schema', ...(malformed * 4 < rows ? ['malformed'] : [])]
+}
 
 export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles: FlushTroubles): EngineObserver {
   const limiter = new RateLimiter(env.clock)
@@ -28,7 +30,8 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
         metrics.tables.flushed(rows, bytes, millis, asBytes)
         troubles.flushed(id)
         log.debug({ topic, rows, bytes, millis: Math.round(millis), version }, 'flushed')
-        const misses = isPlain ? missed.filter(({ reason }) => reason !== 'message') : missed
+        const plainReasons = isPlain ? plainReasonsOf(asBytes, rows) : []
+        const misses = plainReasons.includes('malformed') ? missed.filter(({ reason }) => reason !== 'message') : missed
         // The names of fields can be personal data, so the log only counts them.
         const reasons = troubles.missed(id, misses).flatMap(({ reason }) => (reason === 'ids' ? [] : reason))
         if (reasons.length > 0)
@@ -36,11 +39,9 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
             { topic, fields: reasons.length, reasons: [...new Set(reasons)] },
             'fields of messages have no column; bayou table lists them',
           )
-        if (isPlain && plainReasons.some(reason => reason in asBytes) && troubles.isFirstPlain(id))
+        if (plainReasons.some(reason => reason in asBytes) && troubles.isFirstPlain(id))
           log.info({ topic }, 'messages get no columns, because they are not JSON objects and have no id of a registered schema')
-        const unread = Object.entries(asBytes).filter(
-          ([reason]) => isUnread(reason as AsBytesReason) && !(isPlain && plainReasons.includes(reason)),
-        )
+        const unread = Object.entries(asBytes).filter(([reason]) => isUnread(reason as AsBytesReason) && !plainReasons.includes(reason))
         // Messages that are not JSON were already reported by the warning about fields above.
         if (unread.length > 0 && !misses.some(({ reason }) => reason === 'message'))
           warn('messages could not be read with a schema; queries find them only in `value`', { topic, ...Object.fromEntries(unread) })

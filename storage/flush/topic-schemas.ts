@@ -79,7 +79,9 @@ export class FileLookups {
       Promise.all(refs.map(async ref => [ref, await this.#topic.layouts.byRef(ref)] as const))
     // Arbitrary bytes look like many ids. In a topic without a known schema, the most likely ones decide whether the others are looked up.
     const first = await lookUp(isGuess && this.#found.size === 0 ? wanted.slice(0, unknownMax) : wanted)
-    const all = first.every(([, { schema }]) => schema === 'unknown-schema') ? first : [...first, ...(await lookUp(wanted.slice(first.length)))]
+    const all = first.every(([, { schema }]) => schema === 'unknown-schema')
+      ? first
+      : [...first, ...(await lookUp(wanted.slice(first.length)))]
     let real = 0
     for (const [ref, found] of all) {
       if (this.#length >= FILE_LENGTH_MAX) break

@@ -30,7 +30,8 @@ const unknownId = [0, 0, 0, 0, 7, 2]
 test('text, CSV and bytes bring no warning', async () => {
   assert.equal(await warns('text', [['GET / 200'], ['[info] done']]), false)
   assert.equal(await warns('csv', [['1,hall,20.5', '2,roof,3']]), false)
-  assert.equal(await warns('bytes', [[[31, 139], [200, 1], [8, 1], [0]]]), false)
+  assert.equal(await warns('bytes', [[[31, 139], [200, 1], [8, 1], [0], [123, 200]]]), false)
+  assert.equal(await warns('like-an-id', [[unknownId], [unknownId, 'ping', 'ping']]), false)
 })
 
 test('the log says once of each such topic that it gets no columns, since a faulty producer of JSON looks the same', async () => {
@@ -42,11 +43,27 @@ test('the log says once of each such topic that it gets no columns, since a faul
   }
 })
 
+test('a healthy cluster of mixed topics has no flaw, and its log has no key of a message', async () => {
+  const many = (one: (n: number) => string | number[]) => Array.from({ length: 400 }, (_, n) => one(n))
+  const topics = {
+    counters: many(n => [0, 0, 0, 0, 0, 0, n >> 8, n & 255]),
+    binary: many(n => Array.from({ length: 20 }, (_, i) => (n + i * 91) & 255)),
+    scalars: ['1', 'true', '"a"', 'null', ''],
+    addresses: many(n => `{"user${n}@example.com":{"count":1}}`),
+    ids: many(n => `{"id":1,"user${n}":1,"scores":{"user${n}":1}}`),
+  }
+  for (const [topic, values] of Object.entries(topics)) {
+    assert.equal(await warns(topic, [values, values.toReversed()]), false, topic)
+    assert.deepEqual((await api.call('GET /topics/:topic/table', { topic })).columnFlaws, [], topic)
+  }
+  assert.equal(await warns('full', [['{"a":1}'], ['{"userx":1}']], { 'bayou.value.columns.max': '2' }), true)
+  assert.doesNotMatch(JSON.stringify(lines), /user[\dx]/)
+})
+
 test('messages that should have columns bring one', async () => {
   assert.equal(await warns('stray', [['{"a":1}'], ['oops']]), true)
   assert.equal(await warns('python', [["{'a': 1}"]]), true)
-  assert.equal(await warns('avro', [[unknownId]]), true)
-  assert.equal(await warns('avro-and-text', [[unknownId, 'ping', 'ping']]), true)
+  assert.equal(await warns('avro-after-json', [['{"a":1}'], [unknownId]]), true)
   assert.equal(await warns('python-and-text', [["{'a': 1}", 'ping', 'ping']]), true)
   assert.equal(await warns('without-id', [['text']], { 'bayou.value.format': 'schema' }), true)
   assert.equal(await warns('with-subject', [['text']], { 'bayou.value.subject': 'absent' }), true)

@@ -39,7 +39,9 @@ export function limitHints(view: TopicView, message: string): string[] {
     const read = `If the messages are JSON, json_extract_string(decode("value"), ${pointerTo(path)}) reads it in value.`
     if (reasons.has('limit') || (isFull && hasValues))
       return `${topic} has reached ${limit}, so ${pathText(named)} may be a field without a column. ${read} ${cure}`
-    return reasons.has('map') ? `Keys of a map in ${topic} have no column, and ${pathText(named)} may be one. ${read}` : null
+    return reasons.has('map') || reasons.has('ids')
+      ? `Keys of a map in ${topic} have no column, and ${pathText(named)} may be one. ${read}`
+      : null
   }
   const [firstLine] = folded(message).split('\n')
   const isQuoted = (name: string): boolean => ['"', "'"].some(quote => firstLine!.includes(quote + folded(name) + quote))

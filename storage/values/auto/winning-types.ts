@@ -3,10 +3,9 @@ import type { LeafType } from '../leaf-column.ts'
 import { listStep, mapStep } from '../repeats.ts'
 import { ownerOf } from '../value-fields.ts'
 import type { ValueField } from '../value-fields.ts'
+import { jsonTextShape, localShape } from './candidate-types.ts'
 import type { CandidateType } from './candidate-types.ts'
 
-/** The candidate types of times without a zone, and of objects as JSON text. */
-export const [localShape, jsonTextShape] = ['local', 'json']
 const withSqlTypes = new Map<string, Pick<ValueField, 'type' | 'sqlType'>>([
   [localShape, { type: 'timestamp', sqlType: 'TIMESTAMP' }],
   [jsonTextShape, { type: 'string', sqlType: 'JSON' }],

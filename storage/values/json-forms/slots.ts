@@ -2,8 +2,8 @@
  * Finds or adds the columns for the values of JSON documents. A *slot* is a place in documents, with the leaf columns that its values go
  * to. A *stray* is a value that the column of its field cannot hold, even with a wider type; it goes to a *sibling* column `<name>_<type>`.
  */
+import { localShape } from '../auto/candidate-types.ts'
 import type { SchemaUse } from '../auto/candidate-types.ts'
-import { localShape } from '../auto/winning-types.ts'
 import { FieldNode, nodesBelow, shapeName } from '../field-node.ts'
 import type { Shape } from '../field-node.ts'
 import { isNanAt, kind, kinds, skipPrelude } from '../json/json-syntax.ts'
