@@ -72,13 +72,15 @@ interface Change<Given> {
   /** Does nothing if the change is running or has succeeded, so that a double click makes it once. */
   readonly start: (given: Given) => void
   readonly error: Error | null
+  /** Forgets the error. */
+  readonly reset: () => void
   readonly isPending: boolean
 }
 
 /** After a change, everything on the screen is read again, unless `onlyReads` is set. */
 export function useChange<Given>(change: (given: Given) => Promise<unknown>, onlyReads = false): Change<Given> {
   const isStarted = useRef(false)
-  const { mutate, error, isPending } = useMutation({
+  const { mutate, error, reset, isPending } = useMutation({
     mutationFn: change,
     onSuccess() {
       if (!onlyReads) void queries.invalidateQueries()
@@ -89,5 +91,5 @@ export function useChange<Given>(change: (given: Given) => Promise<unknown>, onl
     if (!isStarted.current) mutate(given)
     isStarted.current = true
   }
-  return { start, error, isPending }
+  return { start, error, reset, isPending }
 }

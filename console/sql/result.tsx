@@ -5,8 +5,9 @@ import type { ReactNode } from 'react'
 import { csvOf } from '../../src/http/api/contract/sql-text.ts'
 import type { SqlResult } from '../../src/http/api/contract/sql.ts'
 import { download } from '../lib/bytes.ts'
-import { bytes, duration, plural, sentence } from '../lib/format.ts'
+import { bytes, duration, plural } from '../lib/format.ts'
 import { setParams } from '../lib/router.ts'
+import { warningText } from '../lib/wording.ts'
 import { Card } from '../ui/layout.tsx'
 import { Empty, Notice } from '../ui/states.tsx'
 import { ResultChart } from './result-chart.tsx'
@@ -55,7 +56,7 @@ export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: b
         </Notice>
       )}
       {warnings.map(warning => (
-        <Notice key={warning} tone="warning" title={sentence(warning)} />
+        <Notice key={warning} tone="warning" title={warningText(warning)} />
       ))}
       {rows.length === 0 && <Empty icon={SearchX} title="The query returned no rows" />}
       {rows.length > 0 && (isChart ? <ResultChart result={result} /> : <ResultTable result={result} />)}

@@ -3,8 +3,8 @@ import { useMutation, useQueries } from '@tanstack/react-query'
 import { Layers, Play, Save, Square, SquareTerminal } from 'lucide-react'
 import { useEffect, useMemo, useRef, useState } from 'react'
 import type { ReactNode } from 'react'
-import type { ApiError } from '../../src/http/api/contract/api-error.ts'
-import { api, hasCode, queries, useApi } from '../lib/api.ts'
+import { ApiError } from '../../src/http/api/contract/api-error.ts'
+import { api, isPassing, queries, useApi } from '../lib/api.ts'
 import { sentence } from '../lib/format.ts'
 import { setParams, useRoute } from '../lib/router.ts'
 import { useSession } from '../lib/session.ts'
@@ -17,6 +17,7 @@ import type { Names, Source } from './completion.ts'
 import { Editor, assistedLengthMax } from './editor.tsx'
 import { examplesFor, firstQuery, topLevelNames } from './examples.ts'
 import { RecentQueries, useRecent } from './recent.tsx'
+import { Refusal } from './refusal.tsx'
 import { Result } from './result.tsx'
 import { SaveAsTopic } from './save-as-topic.tsx'
 
@@ -73,12 +74,12 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
   const recent = useRecent()
   const query = useMutation({
     gcTime: 0,
-    mutationFn(statement: string) {
+    mutationFn({ statement, allowIncomplete }: { statement: string; allowIncomplete: boolean }) {
       running.current?.abort()
       running.current = new AbortController()
       return api.call(
         'POST /sql',
-        { sql: statement, limit: rows, since: ageMs === 0 ? undefined : Date.now() - ageMs },
+        { sql: statement, limit: rows, since: ageMs === 0 ? undefined : Date.now() - ageMs, allowIncomplete },
         running.current.signal,
       )
     },
@@ -93,10 +94,10 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
     query.reset()
   })
   const { names, named } = useNames(sql, topics)
-  const run = (statement = sql): void => {
+  const run = (statement = sql, allowIncomplete = false): void => {
     if (statement.trim() === '') return area.current?.focus()
     save(statement)
-    query.mutate(statement, { onSuccess: () => recent.add(statement) })
+    query.mutate({ statement, allowIncomplete }, { onSuccess: () => recent.add(statement) })
   }
   return (
     <>
@@ -142,7 +143,7 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
           <Skeleton />
         </Card>
       )}
-      {query.isError && <QueryFailure error={query.error} retry={() => run()} />}
+      {query.isError && <QueryFailure error={query.error} run={(...given) => (run(...given), area.current?.focus())} />}
       {query.isSuccess && <Result result={query.data} isChart={params.get('view') === 'chart'} />}
       <RecentQueries recent={recent} onOpen={statement => (save(statement), area.current?.focus())} />
     </>
@@ -232,24 +233,18 @@ function Start({ topic, names, onChoose }: { topic: string | undefined; names: N
   )
 }
 
-function QueryFailure({ error, retry }: { error: Error; retry: () => void }): ReactNode {
+function QueryFailure({ error, run }: { error: Error; run: (statement?: string, allowIncomplete?: boolean) => void }): ReactNode {
   if (error.name === 'AbortError') return <Notice title="The query was cancelled." />
-  const { hint } = error as ApiError
-  if (hasCode(error, 'SQL_NOT_AVAILABLE')) {
+  if (error instanceof ApiError && error.code === 'SQL_NOT_AVAILABLE') {
     return (
       <Card>
         <Empty icon={SquareTerminal} title={sentence(error.message)}>
-          {hint}
+          {error.hint}
         </Empty>
       </Card>
     )
   }
-  if (!hasCode(error, 'INVALID_SQL')) return <Failure error={error} retry={retry} />
-  // DuckDB quotes the line of the statement, with a mark below the fault.
-  const [title = '', ...details] = error.message.split('\n')
-  return (
-    <Notice tone="danger" title={sentence(title)} details={details.join('\n').replace(/^\n+/, '')}>
-      {hint}
-    </Notice>
-  )
+  if (!(error instanceof ApiError) || isPassing(error)) return <Failure error={error} retry={() => run()} />
+  const anyway = { label: 'Show the incomplete result', onChoose: () => run(undefined, true) }
+  return <Refusal error={error} onApply={run} others={error.code === 'INCOMPLETE' ? [anyway] : []} />
 }

@@ -3,9 +3,12 @@ import { Fragment } from 'react'
 import type { ReactNode } from 'react'
 import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
 import { recordText } from '../../src/http/api/contract/failed-record.ts'
-import { count, plural, sentence } from '../lib/format.ts'
+import type { SourceRecord } from '../../src/http/api/contract/failed-record.ts'
+import { count, plural } from '../lib/format.ts'
 import { href } from '../lib/router.ts'
+import { warningText } from '../lib/wording.ts'
 import { Notice } from '../ui/states.tsx'
+import { DerivationChanges } from './derivation-changes.tsx'
 
 const titles = {
   running: 'This topic is derived from other topics.',
@@ -13,31 +16,19 @@ const titles = {
   stopped: 'This derived topic has stopped.',
 }
 
-export function Derivation({
-  derived: { name, state, problem, failedRecord: record, sql, sources, failed, warnings },
-}: {
-  derived: DerivedTopic
-}): ReactNode {
+export function Derivation({ derived }: { derived: DerivedTopic }): ReactNode {
+  const { name, state, problem, failedRecord: record, sql, sources, failed, warnings } = derived
   const tone = state === 'stopped' ? 'danger' : state === 'paused' || problem !== null || warnings.length > 0 ? 'warning' : 'plain'
   return (
-    <Notice tone={tone} title={titles[state]} details={sql?.trim() ?? ''}>
-      {problem !== null && `${sentence(problem)} `}
+    <Notice tone={tone} title={titles[state]} details={sql?.trim() ?? ''} choices={<DerivationChanges derived={derived} />}>
+      {problem !== null && `${warningText(problem)} `}
       {record !== undefined && (
         <>
-          <a href={href(['topics', record.source, 'messages'], { partition: record.partition, offset: record.offset })}>
-            View the {recordText(record)}
-          </a>
+          <SourceLink record={record} />
           {'. '}
         </>
       )}
-      {state !== 'running' && (
-        <>
-          {state === 'stopped' ? 'After fixing the cause, resume' : 'Resume'} it with{' '}
-          <code>bayou derive resume {name.startsWith('-') ? `-- ${name}` : name}</code>
-          {'. '}
-        </>
-      )}
-      {warnings.map(warning => `${sentence(warning)} `)}
+      {warnings.map(warning => `${warningText(warning)} `)}
       {'Sources: '}
       {sources.map((source, at) => (
         <Fragment key={source.name}>
@@ -46,7 +37,12 @@ export function Derivation({
         </Fragment>
       ))}
       {'. '}
-      {failed !== null && failed > 0 && <a href={href(['topics', `${name}.errors`])}>{plural(failed, 'failed record')}</a>}
+      {failed !== null && failed > 0 && <a href={href(['topics', name, 'failures'])}>{plural(failed, 'failed record')}</a>}
     </Notice>
   )
+}
+
+export function SourceLink({ record }: { record: SourceRecord }): ReactNode {
+  const { source, partition, offset } = record
+  return <a href={href(['topics', source, 'messages'], { partition, offset })}>View the {recordText(record)}</a>
 }

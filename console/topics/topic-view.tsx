@@ -14,11 +14,18 @@ import { Badge, Page, TabLinks } from '../ui/layout.tsx'
 import { Empty, Loaded, Notice } from '../ui/states.tsx'
 import { ConfigsTab } from './configs-tab.tsx'
 import { Derivation } from './derivation.tsx'
+import { FailuresTab } from './failures-tab.tsx'
 import { PartitionsTab } from './partitions-tab.tsx'
 import { AddPartitions, DeleteRecords, DeleteTopic } from './topic-changes.tsx'
 import { useFigures } from './use-figures.ts'
 
-const tabs: readonly { path: string; label: string; content: (topic: TopicDetail) => ReactNode }[] = [
+interface Tab {
+  readonly path: string
+  readonly label: string
+  readonly content: (topic: TopicDetail) => ReactNode
+}
+
+const commonTabs: readonly Tab[] = [
   { path: 'messages', label: 'Messages', content: topic => <MessagesTab topic={topic} /> },
   { path: 'table', label: 'Table', content: topic => <TableTab topic={topic} /> },
   { path: 'schemas', label: 'Schemas', content: topic => <TopicSubjects topic={topic.name} /> },
@@ -39,6 +46,9 @@ export function TopicView({ name, tab }: { name: string; tab: string }): ReactNo
   const derived = useApi('GET /derived-topics', { topic: name }, { everyMs: 3000, enabled: data !== undefined }).data?.topics[0]
   // The offsets of a topic also count the markers of transactions, and the records that compaction has removed.
   const records = useFigures([name]).data?.get(name)?.records
+  // The list is read again when it has grown.
+  const failures: Tab = { path: 'failures', label: 'Failed records', content: () => <FailuresTab key={derived?.failed} topic={name} /> }
+  const tabs = derived !== undefined || tab === 'failures' ? [...commonTabs, failures] : commonTabs
   const links = tabs.map(({ path, label }) => ({ label, href: href(['topics', name, path]), isCurrent: path === tab }))
   return (
     <Page

@@ -3,7 +3,7 @@ import { Dialog } from '@base-ui/react/dialog'
 import { Menu } from '@base-ui/react/menu'
 import { Ellipsis } from 'lucide-react'
 import type { LucideIcon } from 'lucide-react'
-import { createContext, use, useState } from 'react'
+import { createContext, use, useRef, useState } from 'react'
 import type { ReactNode } from 'react'
 import { useChange } from '../lib/api.ts'
 import { useSession } from '../lib/session.ts'
@@ -35,11 +35,13 @@ interface FormDialogProps {
   /** The dialog changes nothing, so it also works where changes are not allowed. */
   readonly onlyReads?: boolean
   readonly isWide?: boolean
+  /** Shows an error in its own way. */
+  readonly failure?: (error: Error, dismiss: () => void) => ReactNode
   readonly children?: ReactNode
 }
 
 export function FormDialog(props: FormDialogProps): ReactNode {
-  const { title, description, action, onSubmit, isDestructive, confirmation, isBlocked, onlyReads, isWide, children } = props
+  const { title, description, action, onSubmit, isDestructive, confirmation, isBlocked, onlyReads, isWide, failure, children } = props
   const close = use(CloseContext)
   const { mayChange, hint } = useSession()
   const [typed, setTyped] = useState('')
@@ -48,6 +50,11 @@ export function FormDialog(props: FormDialogProps): ReactNode {
     close()
   }
   const change = useChange(submit, onlyReads)
+  const button = useRef<HTMLButtonElement>(null)
+  const dismiss = (): void => {
+    change.reset()
+    button.current?.focus()
+  }
   const isRefused = !mayChange && !onlyReads
   const isReady = !isRefused && !isBlocked && (confirmation === undefined || typed === confirmation)
   // A request that has been sent cannot be taken back.
@@ -86,11 +93,11 @@ export function FormDialog(props: FormDialogProps): ReactNode {
               )}
             </div>
             <div className="dialog-foot">
-              {change.error && <Failure error={change.error} />}
+              {change.error && (failure?.(change.error, dismiss) ?? <Failure error={change.error} />)}
               <Dialog.Close className="button" disabled={isCommitted}>
                 Cancel
               </Dialog.Close>
-              <button className={isDestructive ? 'button danger' : 'button primary'} disabled={!isReady} aria-busy={change.isPending}>
+              <button ref={button} className={isDestructive ? 'button danger' : 'button primary'} disabled={!isReady} aria-busy={change.isPending}>
                 {action}
               </button>
             </div>

@@ -15,10 +15,12 @@ interface NoticeProps {
   /** Lines that keep their columns. */
   readonly details?: string
   readonly action?: ReactNode
+  /** Buttons below the text. */
+  readonly choices?: ReactNode
   readonly children?: ReactNode
 }
 
-export function Notice({ tone = 'plain', title, details, action, children }: NoticeProps): ReactNode {
+export function Notice({ tone = 'plain', title, details, action, choices, children }: NoticeProps): ReactNode {
   const Icon = icons[tone]
   return (
     <div className={`notice ${tone}`} role={tone === 'danger' ? 'alert' : 'status'}>
@@ -27,6 +29,7 @@ export function Notice({ tone = 'plain', title, details, action, children }: Not
         <strong>{title}</strong>
         {details && <pre tabIndex={0}>{details}</pre>}
         {children && <p>{children}</p>}
+        {choices && <div className="row">{choices}</div>}
       </div>
       {action}
     </div>

@@ -1,7 +1,7 @@
 import { Toast } from '@base-ui/react/toast'
 import { CircleCheck, TriangleAlert, X } from 'lucide-react'
 import type { ReactNode } from 'react'
-import { sentence } from '../lib/format.ts'
+import { warningText } from '../lib/wording.ts'
 
 const manager = Toast.createToastManager()
 
@@ -11,7 +11,7 @@ export type Outcome = string | { readonly title: string; readonly warnings?: rea
 /** Confirms a change. With warnings, the confirmation stays until it is dismissed. Errors stay where they happened. */
 export function toast(outcome: Outcome): void {
   const { title, warnings = [] } = typeof outcome === 'string' ? { title: outcome } : outcome
-  manager.add(warnings.length === 0 ? { title } : { title, description: warnings.map(sentence).join('\n'), type: 'warning', timeout: 0 })
+  manager.add(warnings.length === 0 ? { title } : { title, description: warnings.map(warningText).join('\n'), type: 'warning', timeout: 0 })
 }
 
 export function Toasts(): ReactNode {

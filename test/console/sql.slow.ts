@@ -91,6 +91,7 @@ describe('SQL in the console', needsBrowser, () => {
       await button(page, 'Save as topic').click()
       await field(page, 'Name').fill('ids')
       await page.getByLabel('Skip filtered-out records').check()
+      await field(page, 'If a record fails').selectOption('list')
       await button(page, 'Create').click()
     }
     await save('SELECT id FROM orders LIMIT 100')
@@ -112,7 +113,7 @@ describe('SQL in the console', needsBrowser, () => {
     await api.call('POST /topics/:topic/records', { topic: 'orders', records: [{ value: 'bad' }] })
     await sees(row, 'Derived, stopped')
     await link(page, 'ids').click()
-    await sees(page.getByRole('alert'), 'bayou derive resume ids')
+    await button(page.getByRole('alert'), 'Resume').waitFor()
     await assertAccessible(page)
     await link(page, /^View the record at offset \d of partition \d of orders$/).click()
     await page.getByRole('heading', { name: 'orders' }).waitFor()

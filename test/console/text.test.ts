@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bytes, duration, sentence, timestamp } from '../../console/lib/format.ts'
+import { adviceText, warningText } from '../../console/lib/wording.ts'
 import { exportFormats } from '../../console/messages/export-formats.ts'
 import { csvCell } from '../../src/http/api/contract/csv.ts'
 import { quantileMs } from '../../src/http/api/contract/rates.ts'
@@ -60,4 +61,17 @@ test('the code for readers quotes the location and names another S3 server', () 
   assert.ok(duckdb!.includes(`delta_scan('s3://lake/it''s "x"')`) && duckdb!.includes(`ENDPOINT '127.0.0.1:9000'`), duckdb)
   assert.ok(polars!.includes(String.raw`scan_delta("s3://lake/it's \"x\"", storage_options`), polars)
   assert.ok(spark!.includes(String.raw`load("s3a://lake/it's \"x\"")`), spark)
+})
+
+test('advice for the command line is reworded or left out, and the finding stays', () => {
+  for (const [text, shown] of Object.entries({
+    'its source a was deleted. Undelete it and run bayou derive resume b.c, or set the query again with bayou derive alter b.c':
+      'Its source a was deleted. Undelete it and resume it, or set the query again with “Edit query”.',
+    'records were deleted. To go on without them, run bayou derive resume b --skip-lost': 'Records were deleted.',
+    'b may lack rows. See bayou derive status a': 'B may lack rows. See the page of a.',
+    'No table. Run bayou topics alter a --config bayou.current.table=true.': 'No table. Set bayou.current.table=true in the configs of a.',
+    'The text " --x" is not tested. Check the first rows with --dry-run.': 'The text " --x" is not tested.',
+  }))
+    assert.equal(warningText(text), sentence(shown))
+  assert.equal(adviceText('Pass --as-events.'), '')
 })

@@ -1,0 +1,66 @@
+/** The dialog that sets the query of a derived topic. If the broker refuses the query, it offers the ways out. */
+import { useState } from 'react'
+import type { ReactNode } from 'react'
+import { ApiError } from '../../src/http/api/contract/api-error.ts'
+import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
+import { FormDialog } from '../ui/dialogs.tsx'
+import { Checkbox, SelectField, TextArea } from '../ui/fields.tsx'
+import type { Options, Values } from '../ui/fields.tsx'
+import { Failure } from '../ui/states.tsx'
+import type { Outcome } from '../ui/toasts.tsx'
+import { Refusal } from './refusal.tsx'
+
+const policies: Options = [
+  ['stop', 'Stop the derived topic'],
+  ['list', 'Skip and log it'],
+]
+
+/** What a user may accept after a refusal with this code. */
+const consents = [
+  { code: 'DROPS_DELETES', name: 'asEvents', label: 'Accept a log of events, without deletes or a current state' },
+  { code: 'BREAKS_DESCENDANTS', name: 'force', label: 'Stop the derived topics that the new query breaks' },
+] as const
+
+type Consents = { readonly [Name in (typeof consents)[number]['name']]?: boolean }
+
+export interface Query extends Consents {
+  readonly sql: string
+  readonly onError: DerivedTopic['onError']
+}
+
+interface QueryDialogProps {
+  readonly title: string
+  readonly description: string
+  readonly action: string
+  readonly first: Query
+  readonly onSubmit: (query: Query, values: Values) => Promise<Outcome>
+  readonly children?: ReactNode
+}
+
+export function QueryDialog({ first, onSubmit, children, ...dialog }: QueryDialogProps): ReactNode {
+  const [query, setQuery] = useState(first)
+  const change = (changes: Partial<Query>): void => setQuery({ ...query, ...changes })
+  const failure = (error: Error, dismiss: () => void): ReactNode => {
+    if (!(error instanceof ApiError)) return <Failure error={error} />
+    const apply = (changes: Partial<Query>): void => (change(changes), dismiss())
+    const offered = consents.filter(({ code }) => code === error.code)
+    const others = offered.map(({ name, label }) => ({ label, onChoose: () => apply({ [name]: true }) }))
+    return <Refusal error={error} onApply={sql => apply({ sql })} others={others} />
+  }
+  return (
+    <FormDialog {...dialog} isWide failure={failure} onSubmit={values => onSubmit(query, values)}>
+      {children}
+      <TextArea label="Query" rows={5} required value={query.sql} onChange={({ target }) => change({ sql: target.value })} />
+      <SelectField
+        label="If a record fails"
+        options={policies}
+        value={query.onError}
+        onChange={({ target }) => change({ onError: target.value as Query['onError'] })}
+      />
+      {consents.map(
+        ({ name, label }) =>
+          name in query && <Checkbox key={name} label={label} checked={query[name]} onChange={() => change({ [name]: !query[name] })} />,
+      )}
+    </FormDialog>
+  )
+}
