@@ -10,7 +10,10 @@ const rewordings: readonly (readonly [RegExp, string])[] = [
 const command = /(?:^|\s)--[a-z]|\bbayou derive /
 
 function sentencesOf(text: string): string[] {
-  return text.split(/(?<=\.) (?=[A-Z]|bayou )/).map(part => rewordings.reduce((result, [old, words]) => result.replace(old, words), part))
+  return text.split(/(?<=\.) (?=[A-Z]|bayou )/).map(part => {
+    const reworded = rewordings.reduce((result, [old, words]) => result.replace(old, words), part)
+    return /^[A-Z]/.test(part) ? reworded[0]!.toUpperCase() + reworded.slice(1) : reworded
+  })
 }
 
 /** Rewords advice, and leaves out the sentences that would still name a flag. */

@@ -67,11 +67,11 @@ test('advice for the command line is reworded or left out, and the finding stays
   for (const [text, shown] of Object.entries({
     'its source a was deleted. Undelete it and run bayou derive resume b.c, or set the query again with bayou derive alter b.c':
       'Its source a was deleted. Undelete it and resume it, or set the query again with “Edit query”.',
-    'records were deleted. To go on without them, run bayou derive resume b --skip-lost': 'Records were deleted.',
-    'b may lack rows. See bayou derive status a': 'B may lack rows. See the page of a.',
+    'records were deleted. To go on without them, run bayou derive resume b --skip-lost': 'records were deleted.',
+    'b may lack rows. See bayou derive status a': 'b may lack rows. See the page of a.',
     'No table. Run bayou topics alter a --config bayou.current.table=true.': 'No table. Set bayou.current.table=true in the configs of a.',
     'The text " --x" is not tested. Check the first rows with --dry-run.': 'The text " --x" is not tested.',
   }))
-    assert.equal(warningText(text), sentence(shown))
+    assert.equal(warningText(text), shown)
   assert.equal(adviceText('Pass --as-events.'), '')
 })
