@@ -82,7 +82,7 @@ export function GroupView({ id }: { id: string }): ReactNode {
 
 function lagNote({ partitions }: GroupDetail): string {
   const uncommitted = partitions.filter(({ offset, lag }) => offset === null && (lag ?? 0) > 0).length
-  return uncommitted === 0 ? 'Unconsumed records' : `Includes all records in ${plural(uncommitted, 'partition')} with no committed offset`
+  return uncommitted === 0 ? 'Unconsumed records' : `Includes ${plural(uncommitted, 'partition')} with no committed offset`
 }
 
 function lagColumns(group: GroupDetail): Column<PartitionLag>[] {

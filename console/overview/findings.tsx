@@ -3,6 +3,8 @@ import type { ReactNode } from 'react'
 import type { Finding } from '../../src/http/api/contract/cluster.ts'
 import type { useApi } from '../lib/api.ts'
 import { ago, plural, sentence } from '../lib/format.ts'
+import { href } from '../lib/router.ts'
+import { warningText } from '../lib/wording.ts'
 import { Card } from '../ui/layout.tsx'
 import { Loaded } from '../ui/states.tsx'
 
@@ -17,6 +19,12 @@ export function CheckAgain({ query }: { query: Doctor }): ReactNode {
       <RefreshCw /> Check again
     </button>
   )
+}
+
+/** A derived topic is run from its page, so its finding leads there instead of naming commands. */
+export function wordsOf({ id, subject, message, advice }: Finding): { message: string; advice: ReactNode } {
+  if (id !== 'derived.topic' || !subject.startsWith('topic ')) return { message: sentence(message), advice }
+  return { message: warningText(message), advice: <a href={href(['topics', subject.slice('topic '.length)])}>Open the topic</a> }
 }
 
 export function Findings({ query }: { query: Doctor }): ReactNode {
@@ -48,14 +56,15 @@ export function Findings({ query }: { query: Doctor }): ReactNode {
 function FindingList({ findings }: { findings: readonly Finding[] }): ReactNode {
   return (
     <ul className="findings">
-      {findings.map(({ severity, subject, message, advice }, index) => {
+      {findings.map((finding, index) => {
+        const { severity, subject, message, advice } = { ...finding, ...wordsOf(finding) }
         const Icon = icons[severity]
         return (
           <li key={index} className={severity}>
             <Icon role="img" aria-label={severity} />
             <div>
               <p>
-                <strong>{subject}</strong> {sentence(message)}
+                <strong>{subject}</strong> {message}
               </p>
               {advice && <p className="muted">{advice}</p>}
             </div>

@@ -8,7 +8,7 @@ import { Loaded, Notice } from '../ui/states.tsx'
 import { BackgroundWorkCard } from './background-work.tsx'
 import { Bill } from './bill.tsx'
 import { Charts } from './charts.tsx'
-import { CheckAgain, Findings } from './findings.tsx'
+import { CheckAgain, Findings, wordsOf } from './findings.tsx'
 import { FirstRecord } from './first-record.tsx'
 import { GroupCount, LargestLags } from './largest-lags.tsx'
 
@@ -52,11 +52,11 @@ export function OverviewView(): ReactNode {
             {gravest !== undefined && status === gravest.severity && (
               <Notice
                 tone={healths[status][0]}
-                title={`${gravest.subject}: ${sentence(gravest.message)}`}
+                title={`${gravest.subject}: ${wordsOf(gravest).message}`}
                 action={<CheckAgain query={doctor} />}
               >
-                {gravest.advice} {others.length > 0 && `See Doctor below for ${plural(others.length, 'more finding')}. `}
-                Checked {ago(doctor.dataUpdatedAt)}.
+                Checked {ago(doctor.dataUpdatedAt)}. {others.length > 0 && `See Doctor below for ${plural(others.length, 'more finding')}. `}
+                {wordsOf(gravest).advice}
               </Notice>
             )}
             {overview.topics === 0 ? <FirstRecord /> : <Figures overview={overview} />}

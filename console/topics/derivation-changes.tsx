@@ -42,7 +42,7 @@ export function DerivationChanges({ derived }: { derived: DerivedTopic }): React
   return (
     <>
       {state !== 'running' && (
-        <DialogButton label="Resume" icon={Play}>
+        <DialogButton label="Resume topic" icon={Play}>
           <FormDialog title={`Resume ${topic}`} description="The query continues with its next record." action="Resume" onSubmit={resume}>
             {state === 'stopped' && failedRecord === undefined && (
               <Checkbox label="Go on without source records that were deleted before the query read them" name="skipLost" />
@@ -74,8 +74,8 @@ export function DerivationChanges({ derived }: { derived: DerivedTopic }): React
           </QueryDialog>
         </DialogButton>
       )}
-      {state !== 'paused' && (
-        <DialogButton label="Pause" icon={Pause}>
+      {state === 'running' && (
+        <DialogButton label="Pause topic" icon={Pause}>
           <FormDialog
             title={`Pause ${topic}`}
             description="It gets no rows until you resume it. The retention of its sources does not wait for that."

@@ -113,7 +113,7 @@ describe('SQL in the console', needsBrowser, () => {
     await api.call('POST /topics/:topic/records', { topic: 'orders', records: [{ value: 'bad' }] })
     await sees(row, 'Derived, stopped')
     await link(page, 'ids').click()
-    await button(page.getByRole('alert'), 'Resume').waitFor()
+    await button(page.getByRole('alert'), 'Resume topic').waitFor()
     await assertAccessible(page)
     await link(page, /^View the record at offset \d of partition \d of orders$/).click()
     await page.getByRole('heading', { name: 'orders' }).waitFor()
