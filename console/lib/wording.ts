@@ -18,7 +18,10 @@ function sentencesOf(text: string): string[] {
 
 /** Rewords advice, and leaves out the sentences that would still name a flag. */
 export function adviceText(advice: string): string {
-  return sentencesOf(advice).filter(part => part !== '' && !command.test(part)).map(sentence).join(' ')
+  return sentencesOf(advice)
+    .filter(part => part !== '' && !command.test(part))
+    .map(sentence)
+    .join(' ')
 }
 
 /** As `adviceText`, for a text whose first sentence says what is wrong. That one always stays. */

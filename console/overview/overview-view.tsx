@@ -55,7 +55,8 @@ export function OverviewView(): ReactNode {
                 title={`${gravest.subject}: ${wordsOf(gravest).message}`}
                 action={<CheckAgain query={doctor} />}
               >
-                Checked {ago(doctor.dataUpdatedAt)}. {others.length > 0 && `See Doctor below for ${plural(others.length, 'more finding')}. `}
+                Checked {ago(doctor.dataUpdatedAt)}.{' '}
+                {others.length > 0 && `See Doctor below for ${plural(others.length, 'more finding')}. `}
                 {wordsOf(gravest).advice}
               </Notice>
             )}

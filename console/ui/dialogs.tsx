@@ -97,7 +97,12 @@ export function FormDialog(props: FormDialogProps): ReactNode {
               <Dialog.Close className="button" disabled={isCommitted}>
                 Cancel
               </Dialog.Close>
-              <button ref={button} className={isDestructive ? 'button danger' : 'button primary'} disabled={!isReady} aria-busy={change.isPending}>
+              <button
+                ref={button}
+                className={isDestructive ? 'button danger' : 'button primary'}
+                disabled={!isReady}
+                aria-busy={change.isPending}
+              >
                 {action}
               </button>
             </div>

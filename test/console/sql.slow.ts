@@ -124,6 +124,7 @@ describe('SQL in the console', needsBrowser, () => {
     await button(page, 'Save as topic').click()
     await sees(page, 'saved without the query’s LIMIT')
     await field(page, 'Name').fill('copy')
+    await field(page, 'If a record fails').selectOption('list')
     await button(page, 'Create').click()
     await sees(page, 'This topic is derived from other topics.')
     assert.equal((await api.call('GET /derived-topics/:topic', { topic: 'copy' })).sql, 'SELECT timestamp, key, id\nFROM orders')
