@@ -10,7 +10,7 @@ import type { TableFile } from '../../storage/delta/table-file.ts'
 import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
 import { STEP_ITEMS } from '../../storage/tasks/time-slices.ts'
 import { dataPath, resultPath, vectorPath } from './calls.ts'
-import type { Ask, EncodedRows, Inspection, MountedFile, RowsToEncode, Scope, Selected } from './calls.ts'
+import type { Ask, EarlyStop, EncodedRows, Inspection, MountedFile, RowsToEncode, Scope, Selected } from './calls.ts'
 import type { ChangeCall, ChangeCalls } from './changes/calls.ts'
 import type { DuckDbProcess } from './child-process.ts'
 import { TableCopy, assertCopyable } from './copy.ts'
@@ -142,9 +142,9 @@ export class Job {
     return names.filter(name => bytes.includes(name))
   }
 
-  /** Whether an inspected statement may be answered from some of the rows of its only table, as with a LIMIT. */
-  stopsEarly(sql: string): Promise<boolean> {
-    return this.unlessEnded(this.#parts.child.call('stopsEarly', { sql }))
+  /** Returns null unless an inspected statement may be answered from some of the rows of its only table, as with a LIMIT. */
+  earlyStopOf(sql: string): Promise<EarlyStop | null> {
+    return this.unlessEnded(this.#parts.child.call('earlyStopOf', { sql }))
   }
 
   /** For statements of the broker only: they may write into the folder, and cannot read the rows of tables. */

@@ -16,13 +16,12 @@ test('JSON in a topic of bytes', async t => {
     Array.from({ length: 1000 }, (_, ride) => ({ ride, fare: 1 })),
     bytes,
   )
-  await send(api, 'rides', [{ ride: 1000, fare: 1 }])
+  await send(api, 'rides', Array.from({ length: 100 }, () => ({ ride: 1000, fare: 1 })))
   await rows('SELECT count(*) FROM rides')
   await send(api, 'rides', [{ ride: 1001, fare: 1.5, tip: 2 }])
 
-  await t.test('a LIMIT reads only the first file', async () => {
-    const { rows: found, tables } = await query('SELECT ride, fare FROM rides LIMIT 1')
-    assert.deepEqual([found, tables[0].files], [[[0, 1]], 1])
+  await t.test('a LIMIT examines only the first rows', async () => {
+    assert.deepEqual(await rows('SELECT ride, typeof(fare) FROM rides LIMIT 1'), [[0, 'BIGINT']])
   })
 
   await t.test('a later row with another type or a new field counts', async () => {
@@ -38,7 +37,7 @@ test('JSON in a topic of bytes', async t => {
     assert.deepEqual(await rows(sql), [[1002]])
     const parsing = select.mock.calls.map(call => call.arguments[0]).filter(text => text.includes('AS JSON'))
     assert.deepEqual(
-      parsing.filter(text => !/LIMIT 1000|_file IN \(\d+\)/.test(text)),
+      parsing.filter(text => !/LIMIT 1024|_file IN \(\d+\)/.test(text)),
       [],
     )
     await send(api, 'rides', [{ ride: 1002.5 }])

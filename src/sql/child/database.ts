@@ -79,7 +79,7 @@ export class Database {
       this.#hasTime = true
       if (name === 'inspect') return await inspect(this.#connection, input.sql)
       if (name === 'bytesAsText') return await bytesAsText(this.#connection, input.sql)
-      if (name === 'stopsEarly') return await this.#tables.stopsEarly(input.sql)
+      if (name === 'earlyStopOf') return await this.#tables.earlyStopOf(input.sql)
       if (name === 'encodeRows') {
         const { encodeRows } = await import('./encode-rows.ts')
         return await this.#tables.select(input, () => encodeRows(this.#connection, input))

@@ -4,7 +4,7 @@ import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import { isUnread, asBytesReasons } from '../../../storage/values/as-bytes-reasons.ts'
 import { fieldName } from '../../../storage/values/value-fields.ts'
 import { repeatedPaths } from '../calls.ts'
-import type { Scope } from '../calls.ts'
+import type { Scope, Selected } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
@@ -39,6 +39,8 @@ type Kinds = Awaited<ReturnType<typeof kindsOf>>
 const nothing: AddedFields = { columns: [], warnings: [] }
 /** The number of messages that are sampled to find the fields of a topic. */
 const SAMPLE_ROWS = 1000
+/** More than a result has by default. */
+const FIRST_ROWS = 1024
 const HAS_VALUE = 'octet_length("value") > 0'
 const HAS_PREFIX = `"value" < '\\x02'::BLOB`
 
@@ -71,10 +73,10 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
 }
 
 /**
- * Runs a statement that may stop early, as with a LIMIT, with the types of the first rows. Its result counts if these types hold the rows
- * that it has read. Returns null otherwise, and for messages other than plain JSON. The view then needs `addFields`.
+ * Runs a statement that may stop early, as with a LIMIT, with the types of the first rows. Its result counts if it needs only these rows,
+ * or if their types hold all that it has read. Returns null otherwise, and for messages other than plain JSON. The view then needs `addFields`.
  */
-export async function selectEarly<T>(
+export async function selectEarly<T extends Selected>(
   job: Job,
   view: TopicView,
   names: readonly string[],
@@ -83,17 +85,24 @@ export async function selectEarly<T>(
 ): Promise<{ readonly result: T; readonly added: AddedFields } | null> {
   const wanted = wantedAmong(view, names)
   const rowCount = view.table.files.reduce((sum, { records = Infinity }) => sum + records, 0)
-  if (wanted.length === 0 || rowCount <= SAMPLE_ROWS) return null
+  if (wanted.length === 0 || rowCount <= FIRST_ROWS || view.selectFrom === undefined) return null
   try {
-    const first = { ...view, rows: `(FROM ${view.rows} WHERE ${view.filter} LIMIT ${SAMPLE_ROWS})` }
+    const first = { ...view, rows: `(FROM ${view.rows} WHERE ${view.filter} LIMIT ${FIRST_ROWS})` }
     const guess = await plainJsonIn(job, first, wanted, 'all')
-    if (guess === null || guess.columns.length === 0) return null
+    if (guess === null || guess.columns.length === 0 || guess.otherSpellings.length > 0) return null
     await show(job, view, guess)
-    if (!(await job.stopsEarly(sql))) return null
+    const stop = await job.earlyStopOf(sql)
+    if (stop === null) return null
+    if (stop.resultRows !== null) {
+      await show(job, { ...view, select: view.selectFrom(first.rows) }, guess)
+      const ofFirst = await select()
+      const added = await addJson(job, view, guess)
+      if (ofFirst.cutAt !== null || ofFirst.rowCount >= stop.resultRows) return { result: ofFirst, added }
+    }
     const result = await select()
     const read = await plainJsonIn(job, view, wanted, 'covered')
     if (read === null || (read.hasRepeats && !guess.hasRepeats) || !holds(guess.columns, read.columns)) return null
-    if (read.otherSpellings.length + guess.otherSpellings.length > 0) return null
+    if (read.otherSpellings.length > 0) return null
     return { result, added: await addJson(job, view, { ...guess, invalid: read.invalid }) }
   } catch (error) {
     // The types of all rows may be the right ones.

@@ -7,7 +7,7 @@ import { isTyped, stalenessUnder, typingOf } from '../../../storage/delta/typing
 import { formatHash } from '../../../storage/values/auto/marks.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { fileColumn } from '../calls.ts'
-import type { Inspection } from '../calls.ts'
+import type { Inspection, Selected } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
@@ -58,7 +58,7 @@ const UNKNOWN_NAME =
  * Runs `select`. Values are parsed only if the statement fails without their fields, or if DuckDB might silently resolve a field's name to
  * something else.
  */
-export async function withMessageFields<T>(parts: FieldParts, select: () => Promise<T>): Promise<Checked<T>> {
+export async function withMessageFields<T extends Selected>(parts: FieldParts, select: () => Promise<T>): Promise<Checked<T>> {
   const { job, sql, inspection, services } = parts
   const found: Findings[] = []
   const views: TopicView[] = []

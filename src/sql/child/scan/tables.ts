@@ -5,7 +5,7 @@
 import { mkdirSync } from 'node:fs'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { dataPath, printedMessage } from '../../calls.ts'
-import type { Calls, MountedFile, MountedTable, Selected } from '../../calls.ts'
+import type { Calls, EarlyStop, MountedFile, MountedTable, Selected } from '../../calls.ts'
 import { identifier } from '../../sql-text.ts'
 import { duckdb } from '../duckdb.ts'
 import { columnsOf, mount, readsMessages, showParts, showStandIn, standInOf, unreadColumnOf } from '../mount.ts'
@@ -84,11 +84,12 @@ export class Tables {
     }
   }
 
-  async stopsEarly(sql: string): Promise<boolean> {
+  async earlyStopOf(sql: string): Promise<EarlyStop | null> {
     await this.#connection.run('BEGIN')
     try {
-      const scans = await this.#scansOf({ sql, limit: 1 })
-      return scans.length === 1 && scans[0]!.stop !== null
+      const scans = await this.#scansOf({ sql, limit: 2 ** 40 })
+      const stop = scans.length === 1 ? scans[0]!.stop : null
+      return stop && { resultRows: stop.counted === 'result' && stop.order === undefined ? stop.rows : null }
     } finally {
       await this.#connection.run('ROLLBACK')
     }
