@@ -19,7 +19,7 @@ import type { Job } from '../../src/sql/job.ts'
 
 const FIRST_ID = 1000
 const schemas: SizedSchema[] = []
-/** By subject: the id of its only version. All other schemas are versions of one subject. */
+/** By subject: the id of its only version. All other schemas are versions of the topic's subject. */
 export const subjects = new Map<string, number>()
 const layouts = {
   byRef: async (id: number) => schemas[id - FIRST_ID] ?? { schema: 'unknown-schema', length: 0 },
@@ -27,7 +27,7 @@ const layouts = {
   isLater: async (id: number, than: number) => id > than,
   async subjectsOf(id: number) {
     const own = [...subjects.keys()].filter(subject => subjects.get(subject) === id)
-    return own.length > 0 ? own : ['others']
+    return own.length > 0 ? own : ['t-value']
   },
 }
 const typing = new TrialTyping({ env: realEnv, parquet: new InlineParquet(), layouts })

@@ -16,7 +16,11 @@ test('JSON in a topic of bytes', async t => {
     Array.from({ length: 1000 }, (_, ride) => ({ ride, fare: 1 })),
     bytes,
   )
-  await send(api, 'rides', Array.from({ length: 100 }, () => ({ ride: 1000, fare: 1 })))
+  await send(
+    api,
+    'rides',
+    Array.from({ length: 100 }, () => ({ ride: 1000, fare: 1 })),
+  )
   await rows('SELECT count(*) FROM rides')
   await send(api, 'rides', [{ ride: 1001, fare: 1.5, tip: 2 }])
 
