@@ -219,7 +219,7 @@ describe('documents in typed columns', () => {
     const { schema, printed } = take(documents, [], 10)
     assert.deepEqual(schema.fields(), [
       { name: 'id', type: 'long' },
-      { name: 'votes', type: 'string' },
+      { name: 'votes', type: 'string', sqlType: 'JSON' },
       { name: 'last', type: 'string' },
     ])
     assert.deepEqual(printed, documents)
