@@ -99,15 +99,15 @@ export function derive(command: Command, cli: Cli): void {
   })
 
   const alter = withQuery(
-    named('alter', 'change the query or the error handling for subsequent records').argument('[query]', 'new SQL query'),
+    named('alter', 'change the query or the error handling for subsequent records').argument('[query]', 'new SQL query (default: the present one, with the fields that its sources have now)'),
   )
     .option('--force', 'set the query even if it breaks derived topics that read this one, and stop them')
     .option(...yesOption)
   onBroker(alter, cli, async (session, { from, onError, asEvents, skipFiltered, force, dryRun: isDry }: QueryOptions, topic: string) => {
-    const sql = alter.processedArgs[1] as string | undefined
-    if (sql === undefined && (isDry ?? asEvents ?? skipFiltered) !== undefined)
-      throw usageError('--dry-run, --as-events and --skip-filtered require a query', 'Pass the query after the topic name.')
-    if (sql === undefined && onError === undefined) throw usageError('nothing to change', 'Pass a query or --on-error.')
+    const given = alter.processedArgs[1] as string | undefined
+    const keepsPlan = onError !== undefined && (isDry ?? asEvents ?? skipFiltered) === undefined
+    const sql = given ?? (keepsPlan ? undefined : (await session.api.call('GET /derived-topics/:topic', { topic })).sql)
+    if (sql === null) throw usageError(`you may not see the query of ${topic}`, 'Pass the query after the topic name.')
     const query = { sql: sql!, from, asEvents, skipFiltered }
     if (isDry === true) return printTrial(session, await tryAlter(session, topic, query))
     printStatus(session, await session.api.call('PATCH /derived-topics/:topic', { topic, ...query, onError, force }))

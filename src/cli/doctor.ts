@@ -73,7 +73,8 @@ async function ofStore(
   const [{ examineStore }, { realEnv }] = await Promise.all([import('../doctor/without-broker.ts'), import('../runtime/real-env.ts')])
   const files = repair === true ? 'repair' : verify === true ? 'verify' : undefined
   const options = { ...(await import('./store-options.ts')).storeOptionsIn(environment), withContract: contract === true, files } as const
-  return await examineStore(store, realEnv, text => terminal.progress(() => text), options)
+  const { checkPlans } = await import('./doctor-plans.ts')
+  return await examineStore(store, realEnv, text => terminal.progress(() => text), { ...options, checkPlans })
 }
 
 /** Asks the broker of this container through its socket. Returns null if there is none, or if the user has said how to connect. */

@@ -18,10 +18,9 @@ import { keyConflict } from '../http/api/derived/rules.ts'
 import { peerBroker } from '../security/principal.ts'
 import { joinedNotes, noNotes } from '../sql/derive/calls.ts'
 import type { Failure, Notes } from '../sql/derive/calls.ts'
-import { assertFaithful } from '../sql/derive/earlier-plans.ts'
 import { Evaluator, targetOf } from '../sql/derive/evaluator.ts'
 import type { Evaluated, FetchedPart, RunJob } from '../sql/derive/evaluator.ts'
-import { keepsPartitions, planFormat, planOf, planText } from '../sql/derive/plan.ts'
+import { isCurrent, keepsPartitions, planFormat, planOf, planText } from '../sql/derive/plan.ts'
 import type { Plan, SourceShape } from '../sql/derive/plan.ts'
 import { SqlError } from '../sql/errors.ts'
 import { StopError, Supervisor } from '../../storage/tasks/supervisor.ts'
@@ -34,6 +33,7 @@ import { exceedsLimits } from './step-processes.ts'
 import type { StepProcesses } from './step-processes.ts'
 import { StepWriter } from './step-writer.ts'
 import type { StepWrites } from './step-writer.ts'
+import { upgrade } from './upgrades.ts'
 
 export interface FollowerParts extends LocalParts {
   readonly processes: StepProcesses
@@ -139,9 +139,9 @@ export class Follower implements Supervised {
   async stop(reason: string, error: StopError): Promise<void> {
     const failedRecord = error instanceof RecordError ? error.record : undefined
     const { broker } = this.#parts
-    const isCurrent = (current: Derivation): boolean => current.revision === this.#derivation.revision
+    const isOwn = (current: Derivation): boolean => current.revision === this.#derivation.revision
     const after = await changeDerivation(broker, this.#topic, current =>
-      isCurrent(current) ? { ...current, state: 'stopped', reason, failedRecord } : current,
+      isOwn(current) ? { ...current, state: 'stopped', reason, failedRecord } : current,
     )
     if (after.derivation?.reason === reason) broker.log.error({ topic: this.#topic.name, reason }, 'a derived topic has stopped')
   }
@@ -149,7 +149,8 @@ export class Follower implements Supervised {
   async #follow(reading: Asking, writing: Asking, own: Asking, endReading: () => void): Promise<void> {
     const { broker, processes, counted } = this.#parts
     const { clock, signal } = reading
-    const plan = await this.#checkedPlan()
+    const [stored, run] = [await this.#checkedPlan(), processes.runnerFor(signal)]
+    const plan = isCurrent(stored) ? stored : await upgrade(broker, this.#topic, this.#sources as readonly TopicRecord[], reading, run)
     const writer = await StepWriter.open(writing, this.#topic.id, broker.config['transaction.max.timeout.ms'])
     if (filtersStates(plan, this.#topic, broker.config)) await this.#loadKeys(plan, own)
     const sources: Source[] = []
@@ -162,13 +163,11 @@ export class Follower implements Supervised {
       sources.push({ topic, mayMiss, evaluator, shape: plan.sources[index]!, failuresInARow: 0, positions })
     }
     const reader = (this.#reader = new SourceReader(reading.kafka, this.#topic.name, sources))
-    const run = processes.runnerFor(signal)
     let committing = Promise.resolve()
     try {
       for (let [isIdle, nextMs] = [false, 0]; !signal.aborted;) {
         if (nextMs > clock.monotonic()) await clock.sleep(nextMs - clock.monotonic(), signal)
         const { parts, problem } = await reader.fetch(isIdle)
-        if (parts.size > 0) await assertFaithful(this.#derivation, run)
         if (parts.size > 0 && dropsDeletes(plan, this.#topic, this.#sources as readonly TopicRecord[], broker.config))
           await this.#noteDroppedDeletes(plan)
         if (this.#keys?.isStale) await committing.then(() => this.#loadKeys(plan, own))
@@ -209,11 +208,11 @@ export class Follower implements Supervised {
 
   /**
    * Notes in the plan that deletes may not reach the topic, since the cause, such as a change of configs, may be undone. A new
-   * follower then takes over. A plan of 0.4.0 stays as it is: a new revision would make erasures doubt its keys (`hasHadOtherKeys`).
+   * follower then takes over.
    */
   async #noteDroppedDeletes(plan: Plan): Promise<void> {
     const { broker } = this.#parts
-    if (plan.v === 1 || plan.droppedDeletes === true) return
+    if (plan.droppedDeletes === true) return
     await changeDerivation(broker, this.#topic, current =>
       current.plan === this.#derivation.plan ? { ...current, plan: planText({ ...plan, droppedDeletes: true }) } : current,
     )

@@ -34,6 +34,8 @@ export interface StoreExamination extends OpenStoreOptions {
   readonly withContract?: boolean
   /** `verify` also reads every object, and `repair` gives up lost data files and entries of the schema registry. */
   readonly files?: 'verify' | 'repair' | undefined
+  /** Checks the queries of derived topics, for which it needs DuckDB. */
+  readonly checkPlans?: (state: JournalState, store: ObjectStore) => Promise<Finding[]>
 }
 
 /** `onProgress` gets a text for each step. */
@@ -55,7 +57,7 @@ export async function examineStore(
       findings.push(ok('store.guarantees', 'store', 'Conditional writes are atomic, and listings are consistent and ordered.'))
       findings.push(...(await checkBucket(store, env)))
       if (options.withContract === true) findings.push(...(await checkContract(store, env, onProgress)))
-      for (const finding of await checkContent(store, env, onProgress, options.files === 'repair')) findings.push(finding)
+      for (const finding of await checkContent(store, env, onProgress, options)) findings.push(finding)
       findings.push(...checkReplication(store))
       if (findings.some(({ id, severity }) => id === 'store.journal' && severity === 'ok')) {
         findings.push(...(await checkLaneStores(store, url, env, options)))
@@ -77,7 +79,7 @@ export async function examineStore(
   return ordered(findings)
 }
 
-async function checkContent(store: ObjectStore, env: Env, onProgress: (text: string) => void, withRepair: boolean): Promise<Finding[]> {
+async function checkContent(store: ObjectStore, env: Env, onProgress: (text: string) => void, { files, checkPlans }: StoreExamination): Promise<Finding[]> {
   const [id, subject] = ['store.journal', 'store']
   if ((await store.list(journalPrefix, { limit: 1 })).length === 0)
     return [{ id, severity: 'info', subject, message: 'No broker has used this store yet.', advice: null }]
@@ -100,7 +102,9 @@ async function checkContent(store: ObjectStore, env: Env, onProgress: (text: str
   }
   const message = `The journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
   const own = [...storedTopics(state)].filter(topic => !isAttached(topic))
-  return [ok(id, subject, message), ...(await checkSchemas(store, env, withRepair)), ...(await checkLogs(own, store, env, onProgress))]
+  const ofSchemas = await checkSchemas(store, env, files === 'repair')
+  const ofPlans = ofSchemas.length > 0 ? undefined : await checkPlans?.(state, store)
+  return [ok(id, subject, message), ...ofSchemas, ...(ofPlans ?? []), ...(await checkLogs(own, store, env, onProgress))]
 }
 
 async function checkLogs(

@@ -180,17 +180,12 @@ test('documents of messages with a schema', async t => {
       }
   })
 
-  await t.test('a plan of release 0.8.0 copies recursive and empty parts as Base64, as the readers of its rows expect', async () => {
-    const ofRelease080 = (stored: { plan: string }) => ({ ...planOf(stored), isChecked: undefined })
-    const proto = writerOf(`syntax = "proto3"; message M { int32 id = 1; Ping ping = 2; M child = 3; Node node = 4; }
-      message Ping {} message Node { repeated Node kids = 1; map<string, M> named = 2; }`)
-    const avro = writerOf(record('Old', { id: 'int', ping: record('Ping', {}), child: ['null', 'Old'], node: ['int', 'Old'] }))
-    for (const [value, row] of [
-      [proto('1200 1a020802 220b 0a020a00 1205 0a016b 1200'), '{"ping":"","child":"CAI=","node":{"kids":["CgA="],"named":{"k":""}}}'],
-      [avro('02 02 04000002 02 06000002'), '{"ping":"","child":"BAAAAg==","node":{"int":null,"Old":"BgAAAg=="}}'],
-    ])
-      for (const list of ['ping, child, node', '* EXCLUDE (id)'])
-        assert.deepEqual((await resultOf(`SELECT ${list} FROM t`, [value], ofRelease080)).rows, [row])
+  await t.test('a plan of release 0.8.0, which has copied recursive and empty parts as Base64, is not upgraded', async () => {
+    const value = writerOf('syntax = "proto3"; message M { int32 id = 1; Ping ping = 2; M child = 3; } message Ping {}')('1200 1a020802')
+    const ofRelease080 = { compiler: undefined, isChecked: undefined, mergesUnions: undefined }
+    const outcomeOf = async (list: string) => await (await compiled(job, `SELECT ${list} FROM t`, { t: [value] })).upgrade(ofRelease080)
+    for (const list of ['ping', 'child', '* EXCLUDE (id)']) assert.match(await outcomeOf(list), /Base64/, list)
+    assert.equal((await outcomeOf('id')).compiler, 1)
   })
 
   await t.test('a small message whose absent fields would fill the memory fails alone', async () => {

@@ -2,6 +2,7 @@
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import type { RecordToEncode } from '../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../protocol/records/record.ts'
+import { hasEnvelopes } from '../../storage/current/envelopes.ts'
 import { valueFieldsOf } from '../../storage/delta/value-columns.ts'
 import { TrialTyping } from '../../storage/flush/trial-typing.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
@@ -15,6 +16,7 @@ import { Evaluator } from '../../src/sql/derive/evaluator.ts'
 import { withNamedFields } from '../../src/sql/derive/named-fields.ts'
 import { planFormat, planOf, planText } from '../../src/sql/derive/plan.ts'
 import { valuesConfigOf } from '../../src/sql/derive/source-schemas.ts'
+import { upgraded } from '../../src/sql/derive/upgrade.ts'
 import type { Job } from '../../src/sql/job.ts'
 
 const FIRST_ID = 1000
@@ -78,8 +80,14 @@ export async function compiled(
     sources.push({ paths: [[topic]], fields, ...found })
   }
   const shapes = await job.derive('compile', { sql, sources })
-  const plans = shapes.sources.map((shape, at) => ({ ...shape, configs: {}, schemaIds: idsOf(names[at]!) }))
+  const surveyedOf = ({ fields, maps, mixed }) => ({ maps, mixed, hasEnvelopes: hasEnvelopes(fields) })
+  const plans = shapes.sources.map((shape, at) => ({ ...shape, configs: {}, schemaIds: idsOf(names[at]!), surveyed: surveyedOf(sources[at]) }))
   const plan = read({ plan: planText({ v: planFormat, ...shapes, ...shapes.findings, sources: plans }) })
+  /** Compiles the query again from what its plan has stored, as a later release does. `changes` make it the plan of another release. */
+  const upgrade = (changes: object = { compiler: 0 }) => {
+    const derivation = { sql, plan: planText({ ...plan, rules: { deleting: [] }, ...changes }), revision: 0, sources: names.map(name => ({ name })) }
+    return upgraded(job, derivation, plan.sources.map(({ schemaIds }) => ({ schemas: schemaIds.map(id => schemas[id - FIRST_ID]?.schema ?? 'json'), sampled: [] })))
+  }
   /** Runs one step over partition 0 of a source. A step that takes long ends early, and names the `next` record. */
   const step = async (values = samples[names[0]!]!, { source = 0, target = {}, from = 0, ...limits } = {}) => {
     const accepted = { partitions: 1, isCompacted: false, batchBytesMax: 1_000_000, timestampsMs: [0, 2 ** 42], ...target }
@@ -110,5 +118,5 @@ export async function compiled(
     }
     return all
   }
-  return { plan, run, step }
+  return { plan, run, step, upgrade }
 }

@@ -142,8 +142,7 @@ test('what derived topics lack', async t => {
     const [sql, row] = ["SELECT key, lat FROM events WHERE type = 'gps'", '{"lat":52}']
     await drive()
     await derive('deleting', sql, { configs: { 'cleanup.policy': 'compact' } })
-    await fails(bayou(env, 'derive alter deleting --skip-filtered'), 2, /require a query/)
-    await output(env, ['derive', 'alter', 'deleting', sql, '--no-skip-filtered'])
+    await output(env, 'derive alter deleting --no-skip-filtered')
     await output(env, ['derive', 'create', 'skipping', sql, '--skip-filtered', '-c', 'cleanup.policy=compact'])
     await output(env, ['derive', 'alter', 'skipping', sql])
     await drive()

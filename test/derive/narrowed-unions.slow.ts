@@ -9,7 +9,7 @@ import { apiOf, clusterOf, send } from './support.ts'
 
 const [a, b] = [record('A', { x: 'int' }), record('B', { y: 'int' })]
 
-test('a new query is warned of paths into the elements of a list whose union has lost a branch', async t => {
+test('a new query is refused if its path names a branch that the elements of a list have lost', async t => {
   const broker = (await clusterOf(t, 1)).brokers[0]!
   const [api, registry] = [apiOf(broker), new RestClient(urlOf(broker))]
   await api.call('POST /topics', { name: 'events', partitions: 1, configs: { 'bayou.value.format': 'auto' } })
@@ -23,6 +23,8 @@ test('a new query is warned of paths into the elements of a list whose union has
   await produce([a, b], [2, 0, 2, 0])
   await produce(a, [2, 2, 0])
   await api.call('POST /sql', { sql: 'SELECT count(*) FROM events' })
-  assert.match(await warningsOf('paths', "SELECT e ->> '$.A.x' AS x FROM events, unnest(d) t(e)"), /JSON paths/)
+  const through = (path: string) => warningsOf('paths', `SELECT e ->> '${path}' AS x FROM events, unnest(d) t(e)`)
+  await assert.rejects(through('$.A.x'), { message: /names a branch/, hint: /d for d\.A/ })
+  assert.equal(await through('$.x'), '')
   assert.doesNotMatch(await warningsOf('lengths', 'SELECT len(d) AS n FROM events'), /union/)
 })

@@ -127,6 +127,12 @@ test('uses of recursive parts', async t => {
     assert.deepEqual([await valueOf('child'), await valueOf('child::VARCHAR')], [['\b\u0002'], [JSON.stringify(part(2))]])
   })
 
+  await t.test('plain bytes beside a part are no use of its bytes', async () => {
+    const prefix = register('PROTOBUF', 'syntax = "proto3"; message W { B b = 1; } message B { bytes raw = 1; E e = 2; } message E {}')
+    const { run } = await compiled(job, 'SELECT coalesce(b, NULL) AS x FROM t', { t: [Buffer.concat([prefix, Buffer.from('0a050a01611200', 'hex')])] })
+    assert.deepEqual((await run()).values, ['{"x":{"raw":"YQ==","e":{}}}'])
+  })
+
   await t.test('a selected part has the hint for JSON, also if the query takes its bytes', async () => {
     const { hints } = await resultOf('SELECT child, kids, child::BLOB AS raw, hex(kids[1]) AS h, id::JSON AS doc FROM t')
     assert.deepEqual(hints, { child: 'text', kids: 'map', 'kids.*': 'text', raw: 'base64', h: 'text', doc: null })

@@ -1,7 +1,6 @@
 /** What the query of a derived topic sees of records whose schema is newer or older than its own. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { planOf } from '../../src/sql/derive/plan.ts'
 import { jobInProcess } from '../sql/in-process.ts'
 import { bytesOf, record } from '../storage/values/layouts/support.ts'
 import { compiled, register, subjects } from './in-process.ts'
@@ -320,19 +319,12 @@ test('changes of the schema of a source', async t => {
     ])
   })
 
-  await t.test('a plan without mergesUnions gets the branches of an older union', async () => {
-    const wide = orders(['null', card, cash])(1, 1, 'visa')
-    const narrow = orders(['null', card])(2, 1, 'amex')
-    // Release 0.9.0 had the columns of both schemas, and stored the newest schema first.
-    const read = mergesUnions => stored => {
-      const plan = planOf(stored)
-      return { ...plan, mergesUnions, sources: [{ ...plan.sources[0], schemaIds: [narrow, wide].map(value => value.readInt32BE(1)) }] }
-    }
-    const rows = async (sql: string, known: Buffer) =>
-      (await (await compiled(job, sql, { t: [known] }, read(known === narrow || undefined))).run([wide])).values
-    assert.deepEqual(await rows("SELECT id FROM t WHERE payment.Card.brand = 'visa'", wide), ['{"id":1}'])
-    assert.deepEqual(await rows('SELECT payment.Card.brand FROM t', wide), ['{"brand":"visa"}'])
-    assert.deepEqual(await rows('SELECT payment.brand FROM t', narrow), ['{"brand":"visa"}'])
+  await t.test('a plan of 0.9.0 is not upgraded if it reads a union that has lost a branch', async () => {
+    const [wide, narrow] = [orders(['null', card, cash])(1, 1, 'visa'), orders(['null', card])(2, 1, 'amex')]
+    const outcomeOf = async (list: string) =>
+      await (await compiled(job, `SELECT ${list} FROM t`, { t: [narrow, wide] })).upgrade({ compiler: undefined, mergesUnions: undefined })
+    for (const list of ['payment', "payment ->> 'brand' AS b", 'upper(payment.brand) AS b']) assert.match(await outcomeOf(list), /reads a union/, list)
+    assert.equal((await outcomeOf('id + 1 AS n')).compiler, 1)
   })
 
   await t.test('a renamed symbol of Protobuf keeps its name, and a new one has its own', async () => {

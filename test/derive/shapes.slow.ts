@@ -99,12 +99,6 @@ test('the shapes of derived topics', async t => {
     const { warnings } = await derive('unproved', 'SELECT hash(sku) AS id, to_json(attrs) AS attrs FROM goods')
     assert.match(warnings.join(), /does not test in derived topics \(hash\).*converts fields to fixed types \(attrs\)/)
     assert.deepEqual((await caughtUp(api, 'unproved')).warnings, warnings)
-    await broker.journal.append(({ topics }) => {
-      const { id, derivation } = [...topics.values()].find(({ name }) => name === 'unproved')
-      const plan = JSON.stringify({ ...JSON.parse(derivation.plan), unproved: undefined })
-      return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan } }]
-    })
-    assert.match((await caughtUp(api, 'unproved')).warnings.join(), /set before release 0.6.0/)
     assert.equal(await said('SELECT attrs, part.n FROM goods, unnest(parts) u(part) WHERE attrs IS NOT NULL'), '')
     const all = "SELECT e.key AS name FROM goods, json_each(decode(goods.value), '$.attrs') e WHERE attrs.color IS NULL"
     assert.equal((await derive('attributes', all)).said, '')

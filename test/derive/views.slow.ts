@@ -138,20 +138,20 @@ test('definitions of views', async t => {
   /** Gives a topic another text of its query, and a plan as 0.8.0 has stored it. */
   const setEarlier = (name: string, sql: string) =>
     changeDerivation(broker.services, broker.services.topics.byName(name)!, current => {
-      const { isChecked: _, rules: _rules, ...plan } = planOf(current)
+      const plan = { ...planOf(current), compiler: undefined, isChecked: undefined, mergesUnions: undefined, rules: undefined }
       return { ...current, sql, plan: planText(plan) }
     })
   await create(api, 't', [person])
 
   await t.test('an earlier plan with a misread name or a lost mask stops', async () => {
     const masked = (select: string) => `SELECT ${select} FROM (SELECT id, NULL AS key FROM t)`
-    const earlier = { misread: overOne('"1 + sum"'), unmasked: masked('id'), plain: 'SELECT "id" FROM t WHERE key IS NULL' }
+    const earlier = { misread: overOne('"1 + sum"'), unmasked: masked('id'), plain: 'SELECT key, headers, "id" FROM t' }
     for (const [name, sql] of Object.entries(earlier)) {
-      await derive(name, 'SELECT id FROM t', { from: 'latest' })
+      await derive(name, name === 'plain' ? sql : 'SELECT id FROM t', { from: 'latest' })
       await setEarlier(name, sql)
     }
     await send(api, 't', [person])
-    await stopped(api, 'misread', /misread a quoted name/)
+    await stopped(api, 'misread', /compiles its query in another way/)
     assert.deepEqual(await consumed(broker, 'misread'), [])
     await stopped(api, 'unmasked', /tries to hide the key/)
     assert.deepEqual((await caughtUp(api, 'plain')).warnings, [])

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { apiAt } from '../admin/support.ts'
-import { caughtUp, consumed, create, send } from '../derive/support.ts'
+import { output } from '../cli/support.ts'
+import { caughtUp, consumed, create, send, stopped } from '../derive/support.ts'
 import { freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import { lastRelease, programOf } from './releases.ts'
 
@@ -15,8 +16,10 @@ const queries = {
   'SELECT id + 1 AS next, child FROM t': { next: 2, child },
   "SELECT child ->> 'id' AS inner, item.n FROM t, unnest(items) u(item)": { inner: '2', n: [7] },
   'SELECT id, m FROM t, unnest(items) u(item), unnest(item.n) v(m)': { id: 1, m: 7 },
-  'SELECT hex(child) AS bytes, child.id, child FROM t': { bytes: '0802', id: 2, child },
+  'SELECT hex(child) AS bytes, child FROM t': { bytes: '0802', child },
 }
+/** A new query cannot use a part in both forms, but a stored one goes on. */
+const refusedNow = { 'SELECT hex(child) AS bytes, child.id FROM t': { bytes: '0802', id: 2 } }
 
 test('derived topics keep their rows through an upgrade and a rollback', async t => {
   const store = await freshStore()
@@ -29,7 +32,7 @@ test('derived topics keep their rows through an upgrade and a rollback', async t
       const body = JSON.stringify({ schemaType: 'PROTOBUF', schema })
       await fetch(`${broker.http}/subjects/t-value/versions`, { method: 'POST', headers: { 'content-type': 'application/json' }, body })
       await (turn === 0 ? create(api, 't', [value]) : send(api, 't', [value]))
-      for (const [at, [sql, row]] of (turn < 2 ? Object.entries(queries) : []).entries()) {
+      for (const [at, [sql, row]] of Object.entries([{ ...queries, ...refusedNow }, queries, {}][turn]!).entries()) {
         await api.call('POST /derived-topics', { name: `derived_${turn}_${at}`, sql })
         topics.set(`derived_${turn}_${at}`, row)
       }
@@ -40,5 +43,53 @@ test('derived topics keep their rows through an upgrade and a rollback', async t
     } finally {
       await broker.stop()
     }
+  }
+})
+
+test('a topic that has shifted a local time the wrong way is listed by the doctor, and stops until it is altered', async t => {
+  const store = await freshStore()
+  t.after(() => removeStore(store))
+  const fields = [{ field: 'pickup', type: 'int64', name: 'io.debezium.time.MicroTimestamp' }]
+  const messages = {
+    debezium: { schema: { type: 'struct', fields }, payload: { pickup: 1772359200000000 } },
+    zoned: { pickup: '2026-03-01T10:00:00Z' },
+  }
+  const [wrong, right] = ['{"t":"2026-03-01T05:00:00"}', '{"t":"2026-03-01T15:00:00Z"}']
+  const old = await startTestBroker({ store, args, program: programOf(lastRelease) })
+  try {
+    const api = apiAt(old.http)
+    for (const [source, message] of Object.entries(messages)) {
+      await create(api, source, [message])
+      for (const [name, cast] of Object.entries({ [`${source}_bare`]: '', [`${source}_cast`]: '::TIMESTAMP' })) {
+        await api.call('POST /derived-topics', { name, sql: `SELECT pickup${cast} AT TIME ZONE 'America/New_York' AS t FROM ${source}` })
+        await caughtUp(api, name)
+      }
+    }
+  } finally {
+    await old.stop()
+  }
+  const listed = async () => {
+    const { findings } = JSON.parse(await output({}, `doctor --store ${store} --json`))
+    return findings.flatMap(({ id, subject }) => (id === 'derived.upgrade' ? subject : []))
+  }
+  assert.deepEqual(await listed(), ['topic debezium_bare', 'topic zoned_bare'])
+
+  const broker = await startTestBroker({ store, args })
+  try {
+    const api = apiAt(broker.http)
+    for (const [source, message] of Object.entries(messages)) {
+      await send(api, source, [message])
+      if (source !== 'zoned') {
+        await stopped(api, `${source}_bare`, /AT TIME ZONE/)
+        await output({ BAYOU_URL: broker.http, BAYOU_BROKER: broker.address }, `derive alter ${source}_bare`)
+      }
+      for (const [name, rows] of Object.entries({ bare: [wrong, source === 'zoned' ? wrong : right], cast: [right, right] })) {
+        await caughtUp(api, `${source}_${name}`)
+        assert.deepEqual(await consumed(broker, `${source}_${name}`), rows, `${source}_${name}`)
+      }
+    }
+    assert.deepEqual(await listed(), [])
+  } finally {
+    await broker.stop()
   }
 })

@@ -5,9 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import type { TestContext } from 'node:test'
+import { checkPlans } from '../../src/cli/doctor-plans.ts'
 import { examineStore } from '../../src/doctor/without-broker.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { output } from '../cli/support.ts'
+import { stopped } from '../derive/support.ts'
 import { DeltaReader, noDeltaReaders } from '../support/delta-reader.ts'
 import { contentsOf } from './contents.ts'
 import { unpack } from './fixture.ts'
@@ -17,6 +19,7 @@ import type { Release } from './releases.ts'
 import type { World } from './scene.ts'
 import { scenes } from './scenes/all.ts'
 import { DOOMED, backUp, backupsOf, expectErasureGoesOn } from './scenes/copies.ts'
+import { stoppedAfter } from './scenes/derived.ts'
 import { Site } from './site.ts'
 import type { SiteOptions } from './site.ts'
 
@@ -27,7 +30,7 @@ function unpacked(t: TestContext, release: Release, end: End) {
   const sites: Site[] = []
   const endAll = async (how: 'stop' | 'kill'): Promise<void> => {
     const ending = sites.splice(0).toReversed()
-    const errors = ending.flatMap(site => site.errors)
+    const errors = ending.flatMap(site => site.errors).filter(({ topic, reason }) => !(stoppedAfter(release).includes(topic) && /earlier release/.test(reason)))
     for (const site of ending) await site.end(how)
     assert.deepEqual(errors, [])
   }
@@ -50,12 +53,15 @@ function unpacked(t: TestContext, release: Release, end: End) {
   /** Starts the current code, and compares what it reads with what the release has read. */
   const openWhole = async (): Promise<World> => {
     // A repair would give up whatever the doctor takes for damaged.
-    const findings = await examineStore(join(folder, 'main'), realEnv, () => undefined, { files: 'verify' })
+    const findings = await examineStore(join(folder, 'main'), realEnv, () => undefined, { files: 'verify', checkPlans })
+    const listed = findings.filter(({ id, severity }) => id === 'derived.upgrade' && severity !== 'ok')
+    assert.deepEqual(listed.map(({ subject }) => subject.replace('topic ', '')).sort(), stoppedAfter(release))
     assert.deepEqual(
       findings.filter(({ id, severity }) => /^(table|lane)\./.test(id) && severity !== 'ok'),
       [],
     )
     const world = await startAll()
+    for (const name of stoppedAfter(release)) await stopped(world.main.api, name, new RegExp(`run: bayou derive alter ${name}$`))
     assert.deepEqual(await contentsOf(world.main, [DOOMED]), expected.main)
     if (expected.second) assert.deepEqual(await contentsOf(world.second), expected.second)
     for (const scene of played) await scene.check?.(world, expected.notes[scene.name])

@@ -35,6 +35,8 @@ export interface QuerySource extends Partial<Survey> {
   readonly paths: readonly (readonly string[])[]
   /** All typed columns of the source. */
   readonly fields: readonly ValueField[]
+  /** Set if `fields` are too few to tell whether the messages are Debezium's events. */
+  readonly hasEnvelopes?: boolean
   /** Whether its records are known to have keys. */
   readonly hasKeys?: boolean
   /** The names of the top-level columns in `fields` that whole messages do not get, for example because of the column limit. */
@@ -131,8 +133,8 @@ export interface Leaf {
 }
 
 export interface Review {
-  /** Whether DuckDB's print of the query, from which its plan was made, means the same as the query. */
-  readonly isFaithful: boolean
+  /** Whether AT TIME ZONE takes a time for one in UTC that is not known to have a zone. */
+  readonly shiftsTimes: boolean
   /** `key` or `headers`, if the query tries to hide that part of the record, and its rows have it all the same. */
   readonly lostMask: string | null
 }
@@ -209,7 +211,8 @@ export interface DeriveCalls {
   survey(input: { readonly sql: string; readonly file: string; readonly fields: readonly ValueField[] }): Survey | null
   /** The query must have passed `inspect`. Throws SqlError with the reason if it cannot be run record by record. */
   compile(input: Query): Compiled & { readonly sources: readonly SourceShape[]; readonly findings: Findings }
-  review(input: { readonly sql: string } & Pick<Plan, 'columns' | 'sources'>): Review
+  /** `today`: by source, the columns that its records have now. Without it, times are not checked. */
+  review(input: { readonly sql: string; readonly plan: Plan; readonly today?: readonly (readonly ValueField[])[] }): Review
   /** No error quotes a record. */
   evaluate(input: DerivationStep): StepResult
 }

@@ -2,19 +2,21 @@
  * A table keeps a record or message that contains itself, or that has no fields, as its bytes in a BINARY column. The expressions of a derived
  * topic get such a field *decoded*, with the SQL type JSON (ADR 206).
  */
-import { withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
+import { addColumns, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
 import { groupAt } from '../../../storage/values/documents/groups.ts'
 import { allMessages } from '../../../storage/values/layout/layout.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import { isRepeatedStep } from '../../../storage/values/repeats.ts'
 import type { KnownSchema } from '../../../storage/values/schema/schema-readers.ts'
+import { ValueSchema } from '../../../storage/values/schema-growth.ts'
 import { fieldName, groupKind } from '../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
+import { SCHEMA_COLUMNS_MAX } from './calls.ts'
 import type { UsedField } from './plan.ts'
 
 /** Returns the columns of a source with `isDecoded` on those that hold such bytes in all its schemas that have the field. */
 export function withDecodedFields(fields: readonly ValueField[], schemas: readonly KnownSchema[]): UsedField[] {
-  const layouts = schemas.flatMap(schema => (typeof schema === 'string' ? [] : rootsOf(withDeclaredTypes(schema))))
+  const layouts = layoutsAmong(schemas)
   const marked = (field: ValueField, path: readonly string[], isStruct: boolean): UsedField => {
     const { type } = field
     const own = isStruct ? [...path, field.field ?? (path.length === 0 ? fieldName(field.name) : field.name)] : path
@@ -28,6 +30,17 @@ export function withDecodedFields(fields: readonly ValueField[], schemas: readon
 
 export function hasDecodedFields(fields: readonly UsedField[]): boolean {
   return fields.some(({ type, isDecoded }) => isDecoded === true || (typeof type === 'object' && hasDecodedFields(type)))
+}
+
+export function layoutsAmong(schemas: readonly KnownSchema[]): Layout[] {
+  return schemas.flatMap(schema => (typeof schema === 'string' ? [] : rootsOf(withDeclaredTypes(schema))))
+}
+
+/** Adds the columns that records with these schemas would get. */
+export function withSchemaColumns(fields: readonly ValueField[], layouts: readonly Layout[], limits = { columnsMax: SCHEMA_COLUMNS_MAX }): readonly ValueField[] {
+  const columns = new ValueSchema(fields, [], { ...limits, widens: true })
+  for (const layout of layouts) addColumns(layout, columns, columns.root)
+  return columns.fields()
 }
 
 /** Any message of a Protobuf file can be the root of a value. */

@@ -1,10 +1,14 @@
-/** The compiled query of a derived topic, as it is stored in the journal (docs/internals/FORMATS.md, "Derived topics"). */
+/** The input types and the compiled query of a derived topic, as they are stored in the journal (docs/internals/FORMATS.md, "Derived topics"). */
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import { rowFieldsOf } from '../../topics/row-fields.ts'
 import type { RowShape } from '../../topics/row-fields.ts'
+import type { QuerySource } from './calls.ts'
 
 /** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 216). */
 export const planFormat = 5
+
+/** Raise `compiler` with each change that gives a query another plan, so that stored queries are compiled again. Release 0.10.0 needs the others. */
+export const compilerMarks = { compiler: 1, isChecked: true, mergesUnions: true } as const
 
 /** The members of an object, or of the objects in a list, each with its nested members. A null name stands for every key of a map. */
 export type Members = readonly (readonly [name: string | null, members?: Members])[]
@@ -98,6 +102,8 @@ export interface SourcePlan extends SourceShape {
   readonly configs: Readonly<Record<string, string>>
   /** The schemas whose field names the query uses, the newest first. */
   readonly schemaIds: readonly number[]
+  /** What its records have shown besides the types of their fields. Absent in plans of releases before 0.11.0. */
+  readonly surveyed?: Pick<QuerySource, 'maps' | 'mixed' | 'hasEnvelopes'> | undefined
 }
 
 export interface Compiled {
@@ -129,9 +135,9 @@ export interface Compiled {
   readonly mapsKeys?: true
   /** Whether a record can yield several rows. */
   readonly multiplies: boolean
-  /** Absent in plans of releases before 0.9.0, which are checked before they run (`earlier-plans.ts`), and copy recursive parts as bytes. */
+  /** The `compilerMarks`. Releases before 0.11.0, 0.9.0 and 0.10.0 did not set them, in that order. */
+  readonly compiler?: number
   readonly isChecked?: true
-  /** Absent in plans of releases before 0.10.0, and if the query names a branch that its schema no longer has (ADR 213). */
   readonly mergesUnions?: true
   /** Absent in plans of releases before 0.6.0. */
   readonly unproved?: Unproved
@@ -200,6 +206,11 @@ export function planOf({ plan: text }: { readonly plan: string }): Plan {
   const { members: _members, computed: _computed, ...same } = plan
   const sources = plan.sources.map(({ configs, schemaIds }, at) => ({ ...newest.sources[at]!, configs, schemaIds }))
   return { ...same, ...parts, ...newest, sources }
+}
+
+/** Whether the plan may run. One of an earlier compiler must first pass `upgraded`. */
+export function isCurrent({ compiler = 0 }: Plan): boolean {
+  return compiler >= compilerMarks.compiler
 }
 
 /** Characters that no JSON text contains. */

@@ -8,15 +8,16 @@ import { foreignRefs } from '../../../storage/flush/topic-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SizedSchema } from '../../../storage/schemas/schema-layouts.ts'
-import { withUnmerged } from '../../../storage/values/auto/former-columns.ts'
 import { schemaKey } from '../../../storage/values/auto/marks.ts'
 import { branchesOf } from '../../../storage/values/auto/matching.ts'
 import { nameOf, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
+import type { KnownSchema } from '../../../storage/values/schema/schema-readers.ts'
 import type { ValueOptions } from '../../../storage/values/value-encoder.ts'
 import { formatsOf } from '../../topics/topic-log-config.ts'
 import type { Config } from '../../config/settings.ts'
+import { SqlError } from '../errors.ts'
 import { SCHEMA_COLUMNS_MAX } from './calls.ts'
 import type { Plan, SourcePlan } from './plan.ts'
 
@@ -29,7 +30,6 @@ type Known = Writer & { readonly id: number }
 export class SourceSchemas {
   readonly #topic: string
   readonly #plan: SourcePlan
-  readonly #mergesUnions: boolean
   readonly #layouts: Layouts
   readonly #config: ValuesConfig
   readonly #found = new Map<SchemaRef, SizedSchema>()
@@ -42,7 +42,6 @@ export class SourceSchemas {
   constructor(plan: Plan, source: number, topic: string, layouts: Layouts, config: Config) {
     this.#topic = topic
     this.#plan = plan.sources[source]!
-    this.#mergesUnions = plan.mergesUnions === true
     this.#layouts = layouts
     this.#config = valuesConfigOf(this.#plan.configs, config)
   }
@@ -91,14 +90,11 @@ export class SourceSchemas {
   }
 
   async #findKnown(): Promise<Known[]> {
-    const { schemaIds, fields, named = fields, texts = [] } = this.#plan
-    const found = await Promise.all(schemaIds.map(async id => ({ ...answered(await this.#layouts.byRef(id)), id })))
-    const known: Known[] = []
-    for (const { id, schema } of found)
+    const [{ schemaIds: ids }, known]: [SourcePlan, Known[]] = [this.#plan, []]
+    for (const [at, schema] of (await schemasOf(ids, this.#layouts)).entries())
       if (typeof schema !== 'string')
-        known.push({ ...(await this.#writerOf(id, schema)), id, layout: { ...withDeclaredTypes(schema), queried: 'older' } })
-    const paths = texts.flatMap(text => (text === null ? [] : [text.path]))
-    return this.#mergesUnions ? known : withUnmerged(known, named, paths)
+        known.push({ ...(await this.#writerOf(ids[at]!, schema)), id: ids[at]!, layout: { ...withDeclaredTypes(schema), queried: 'older' } })
+    return known
   }
 
   async #writerOf(ref: SchemaRef, schema: Layout): Promise<Writer> {
@@ -132,6 +128,11 @@ export class SourceSchemas {
   }
 }
 
+/** Rejects if the registry does not answer. */
+export function schemasOf(ids: readonly number[], layouts: Layouts): Promise<KnownSchema[]> {
+  return Promise.all(ids.map(async id => answered(await layouts.byRef(id)).schema))
+}
+
 /** How the values of a topic with these configs are typed for a query. */
 export function valuesConfigOf(configs: SourcePlan['configs'], config: Config): ValuesConfig {
   const { keyFormat: _, ...values } = formatsOf({ configs }, config).auto
@@ -139,6 +140,6 @@ export function valuesConfigOf(configs: SourcePlan['configs'], config: Config): 
 }
 
 function answered(found: SizedSchema): SizedSchema {
-  if (found.schema === 'registry') throw new Error(NO_ANSWER)
+  if (found.schema === 'registry') throw new SqlError('failed', NO_ANSWER)
   return found
 }

@@ -5,20 +5,21 @@ import { marksIn } from '../../../storage/delta/typing.ts'
 import { NewestSchemas } from '../../../storage/flush/newest-schemas.ts'
 import type { Newest } from '../../../storage/flush/newest-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
-import { formerColumns } from '../../../storage/values/auto/former-columns.ts'
 import { parsedSchemaKey, partsOf, schemaKey, unmarkedMark } from '../../../storage/values/auto/marks.ts'
-import { movesBetween } from '../../../storage/values/auto/moves.ts'
 import type { Move } from '../../../storage/values/auto/moves.ts'
-import { readingOf, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
-import { resolve } from '../../../storage/values/auto/resolution.ts'
+import { readingOf, versionIn, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
+import { groupAt } from '../../../storage/values/documents/groups.ts'
+import type { Reading } from '../../../storage/values/auto/readings.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
-import { fieldName, schemaColumn, withoutColumns } from '../../../storage/values/value-fields.ts'
-import type { QuerySource } from '../derive/calls.ts'
-import type { SourceShape } from '../derive/plan.ts'
+import type { KnownSchema } from '../../../storage/values/schema/schema-readers.ts'
+import { schemaColumn, withoutColumns } from '../../../storage/values/value-fields.ts'
+import type { ValueField } from '../../../storage/values/value-fields.ts'
+import { columnsOf, stepsOf } from '../child/derive/relations.ts'
+import type { DeriveCalls, Query } from '../derive/calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
-import { folded, identifier } from '../sql-text.ts'
+import { identifier } from '../sql-text.ts'
 import { keyOfFields, startsWith, twinsOf, withDescendants } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
 import type { TopicView } from './topic-view.ts'
@@ -42,10 +43,10 @@ export async function unionPairs(
 ): Promise<ColumnPair[]> {
   const { state } = view.table
   const spelled = new Set(named.flatMap(one => (one.spelled === null ? [] : one.column)))
-  // Release 0.9.0 has put rows into columns such as `event.Paid.Paid`, from which the backfill moves them.
-  const doubled = [...spelled].filter(({ fields }) => fields.some((name, at) => name === fields[at + 1]))
+  const doubled = [...spelled].filter(column => doubledIn(column) >= 0)
   if (state === null || (doubled.length === 0 && !columnFlawsIn(state).some(isInOtherColumn))) return []
-  const { kept, vacated } = await movesIn(job, view, layouts)
+  const readings = await readingsIn(job, view, layouts)
+  const [kept, vacated] = [movesOf(readings), vacatedAmong(doubled, readings)]
 
   const used = new Set(named.flatMap(({ column }) => withDescendants(column)))
   const byKey = Map.groupBy(all, ({ key }) => key)
@@ -68,8 +69,26 @@ export async function unionPairs(
   return [...ofOlder.map((pair): ColumnPair => ({ ...pair, isBranch: true })), ...ofNewer]
 }
 
-/** `kept`: the branches that have their own columns. `vacated`: the places in which only release 0.9.0 had values. */
-async function movesIn(job: Job, view: TopicView, layouts: Layouts): Promise<{ kept: Move[]; vacated: Move[] }> {
+/** Most versions of a schema have the same moves. */
+function movesOf(readings: readonly Reading[]): Move[] {
+  return [...new Map(readings.flatMap(({ moves }) => moves).map(move => [JSON.stringify(move), move])).values()]
+}
+
+function doubledIn({ fields }: Column): number {
+  return fields.findIndex((name, at) => name === fields[at + 1])
+}
+
+/** Release 0.9.0 has put rows into columns such as `event.Paid.Paid`, from which the backfill moves them. */
+function vacatedAmong(columns: readonly Column[], readings: readonly Reading[]): Move[] {
+  return columns.flatMap(column => {
+    const from = column.fields.slice(0, doubledIn(column) + 2)
+    const groupsAt = (path: readonly string[]) => readings.map(({ layout }) => groupAt(layout, path))
+    const isVacated = from.length > 1 && groupsAt(from.slice(0, -2)).some(group => group?.[0] === 'union')
+    return isVacated && groupsAt(from).every(group => group === undefined) ? { from, to: from.slice(0, -1) } : []
+  })
+}
+
+async function readingsIn(job: Job, view: TopicView, layouts: Layouts): Promise<Reading[]> {
   const newest = new NewestSchemas(view.topic, { layouts, now: () => 0 })
   const writers = new Map<SchemaRef, Layout>()
   const refs = await refsIn(job, view)
@@ -81,31 +100,21 @@ async function movesIn(job: Job, view: TopicView, layouts: Layouts): Promise<{ k
   }
   const { layouts: readers, isDoubtful } = await job.unlessEnded(newest.find(['value'], view.auto.subject))
   if (isDoubtful || found.some(({ schema }) => schema === 'registry')) throw new SqlError('invalid', 'the schema registry does not answer')
-  const [kept, vacated] = [new Map<string, Move>(), new Map<string, Move>()]
-  for (const [ref, writer] of writers) {
-    const moves = await movesOf(ref, writer, readers)
-    for (const [id, move] of moves.kept) kept.set(id, move)
-    for (const [id, move] of moves.vacated) vacated.set(id, move)
-  }
-  return { kept: [...kept.values()], vacated: [...vacated.values()] }
+  const readings: Reading[] = []
+  for (const [ref, writer] of writers) readings.push(await cachedReadingOf(ref, writer, readers))
+  return readings
 }
 
-/** The moves are keyed by their text, because most versions of a schema have the same ones. */
-type WriterMoves = Record<'kept' | 'vacated', ReadonlyMap<string, Move>>
+/** For each writer, its reading with the newest schema that it was last compared with. */
+const lastReadings = new WeakMap<Layout, Reading & { readonly newest: Layout | undefined }>()
 
-/** For each writer, the moves to the newest schema that it was last compared with. */
-const lastMoves = new WeakMap<Layout, WriterMoves & { readonly newest: Layout | undefined }>()
-
-async function movesOf(ref: SchemaRef, writer: Layout, readers: Newest['layouts']): Promise<WriterMoves> {
-  const [last, newest] = [lastMoves.get(writer), readers.get(schemaKey('value', ref))]
+async function cachedReadingOf(ref: SchemaRef, writer: Layout, readers: Newest['layouts']): Promise<Reading> {
+  const [last, newest] = [lastReadings.get(writer), readers.get(schemaKey('value', ref))]
   if (last !== undefined && last.newest === newest) return last
   // A large schema takes several milliseconds, and a table can have many versions.
   await setImmediate()
-  const { reader, layout, moves } = readingOf('value', ref, writer, readers)
-  const vacated = movesBetween(resolve(writer, { ...reader, queried: 'older', unmerged: [] }), layout)
-  const byText = (all: readonly Move[]): Map<string, Move> => new Map(all.map(move => [JSON.stringify(move), move]))
-  const found = { newest, kept: byText(moves), vacated: byText(vacated) }
-  lastMoves.set(writer, found)
+  const found = { ...readingOf('value', ref, writer, readers), newest }
+  lastReadings.set(writer, found)
   return found
 }
 
@@ -123,53 +132,52 @@ async function refsIn(job: Job, { table, rows }: TopicView): Promise<SchemaRef[]
   return [...new Set([...refs, ...(found.rows.flat() as number[])])]
 }
 
-interface Query {
-  readonly sql: string
-  readonly sources: readonly QuerySource[]
+/** Returns how a table reads the Avro schemas of a derived topic's source, of which the newest comes first. */
+async function readingsOf(schemas: readonly KnownSchema[]): Promise<Reading[]> {
+  const avro = schemas.flatMap(schema => (typeof schema === 'object' && schema.format === 'avro' ? withDeclaredTypes(schema) : []))
+  const readings: Reading[] = []
+  for (const writer of avro.length < 2 ? [] : avro) {
+    const reader = avro.find(other => versionIn(other, writer) !== null) ?? writer
+    readings.push(await cachedReadingOf(0, writer, new Map([[schemaKey('value', 0), reader]])))
+  }
+  return readings
 }
 
-interface CompiledQuery {
-  readonly sources: readonly SourceShape[]
-  readonly findings: { readonly declared: readonly string[] }
+/** Whether releases before 0.10.0 may have given a query other values in these columns. They merged no branches, and wrapped a single one twice. */
+export async function hadOtherUnions(schemas: readonly KnownSchema[], fields: readonly ValueField[]): Promise<boolean> {
+  const [readings, paths] = [await readingsOf(schemas), columnsOf(fields).map(column => column.fields)]
+  const isRead = ({ from, to }: Move): boolean => paths.some(path => [from, to].some(place => startsWith(path, place) || place.slice(0, -1).join() === path.join()))
+  const isSingle = (layout: KnownSchema, path: readonly string[]): boolean => {
+    const group = typeof layout === 'string' ? null : groupAt(layout, path)
+    return group?.[0] === 'union' && group[1].length === 1
+  }
+  return movesOf(readings).some(isRead) || (readings.length > 0 && paths.some(path => schemas.some(layout => isSingle(layout, path))))
 }
 
 /**
- * Decides whether the new query of a derived topic gets merged unions. It does unless it needs a column that merging leaves empty, which
- * shows when it is compiled without these columns. `schemas` has the ids of each source's schemas, the newest first.
+ * A derived topic reads all records in the form of the newest schema. Refuses a query that needs the column or the name of a former branch,
+ * which shows when it is compiled without these columns. `schemas` has those of each source, the newest first. Throws SqlError.
  */
-export async function unionsOf(
+export async function refuseFormerBranches(
   job: Job,
-  { sql, sources }: Query,
-  compiled: CompiledQuery,
-  schemas: readonly { readonly schemaIds: readonly number[] }[],
-  layouts: Layouts,
-): Promise<{ readonly areMerged: boolean; readonly warnings: readonly string[] }> {
-  const formerIn = async ({ fields }: QuerySource, at: number) => {
-    const found = await Promise.all(schemas[at]!.schemaIds.map(async id => (await layouts.byRef(id)).schema))
-    if (found.includes('registry')) throw new SqlError('invalid', 'the schema registry does not answer')
-    const known = found.flatMap(schema => (typeof schema === 'string' ? [] : withDeclaredTypes(schema)))
-    return formerColumns(known, fields)
+  query: Query,
+  compiled: ReturnType<DeriveCalls['compile']>,
+  schemas: readonly (readonly KnownSchema[])[],
+): Promise<void> {
+  for (const [at, source] of query.sources.entries()) {
+    const [readings, columns] = [await readingsOf(schemas[at]!), columnsOf(source.fields)]
+    const moves = [...movesOf(readings), ...vacatedAmong(columns, readings)]
+    const former = columns.filter(({ fields }) => moves.some(({ from }) => from.join() === fields.join()))
+    if (former.length === 0) continue
+    const sources = query.sources.with(at, { ...source, fields: withoutColumns(source.fields, former.map(stepsOf)) })
+    const without = await job.derive('compile', { ...query, sources }).catch((error: unknown) => {
+      if (!(error instanceof SqlError) || error.kind !== 'invalid') throw error
+    })
+    const inLiterals = new Set(query.sql.match(/'[^']*'/g)?.flatMap(literal => literal.split(/\W+/)))
+    const isInPath = ({ from }: Move): boolean =>
+      inLiterals.has(from.at(-1)!) && compiled.sources[at]!.texts?.some(text => text !== null && text.path[0] === from[0]) === true
+    if (without?.findings.declared.length === compiled.findings.declared.length && !moves.some(isInPath)) continue
+    const listed = [...new Set(moves.map(({ from, to }) => `${to.join('.')} for ${from.join('.')}`))].slice(0, 20).join(', ')
+    throw new SqlError('invalid', 'the query names a branch of a union that the newest schema lacks', `All records are read in its form. Write ${listed}.`)
   }
-  const former = await Promise.all(sources.map(formerIn))
-  if (former.every(paths => paths.length === 0)) return { areMerged: true, warnings: [] }
-  try {
-    const without = sources.map((source, at) => ({ ...source, fields: withoutColumns(source.fields, former[at]!) }))
-    const { findings } = await job.derive('compile', { sql, sources: without })
-    if (findings.declared.length > compiled.findings.declared.length) return { areMerged: false, warnings: [NAMES_FORMER] }
-  } catch (error) {
-    if (!(error instanceof SqlError) || error.kind !== 'invalid') throw error
-    return { areMerged: false, warnings: [NAMES_FORMER] }
-  }
-  const hasPaths = compiled.sources.some(({ texts = [] }, at) => {
-    const changed = new Set(former[at]!.map(([name]) => folded(fieldName(name!))))
-    return texts.some(text => text !== null && text.form !== 'count' && changed.has(folded(text.path[0] ?? '')))
-  })
-  return { areMerged: true, warnings: hasPaths ? [HAS_PATHS] : [] }
 }
-
-const NAMES_FORMER =
-  'The query names a column of an older union, which the newest schema lacks. So older records keep the branches of their unions, and are ' +
-  'NULL in the columns that replaced them. To read all records alike, name only fields of the newest schema.'
-const HAS_PATHS =
-  'Older records have unions with other branches. JSON paths and unnest see them in the form of the newest schema, so a path through a branch ' +
-  'that it no longer names is NULL.'

@@ -94,19 +94,6 @@ export function matchBranches(
   return matches
 }
 
-/** As `matchBranches`, in release 0.9.0: a branch whose first choice is taken has no match. */
-export function matchEarlier(writer: Layout, written: readonly LayoutField[], reader: Layout, read: readonly LayoutField[]): Matches {
-  const others = read.filter(([name]) => !written.some(([own]) => own === name))
-  const bases = others.map(([, type]) => baseOf(type, reader))
-  const firstChoice: Rule = ([name, type]) => {
-    if (read.some(([other]) => other === name)) return name
-    if (typeof type === 'number') return others.find(([, to]) => typeof to === 'number' && isNewerName(writer, type, reader, to))?.[0]
-    const base = baseOf(type, writer)
-    return (others[bases.indexOf(base)] ?? others[bases.findIndex(other => promotions[base]?.includes(other) === true)])?.[0]
-  }
-  return matchedBy([firstChoice], written, read)
-}
-
 /**
  * Returns the reader's Protobuf message for each of the writer's that has its name. Both are indexes. The packages may differ only if the
  * writer has all the reader's top-level messages, because unrelated messages often have the same simple name.

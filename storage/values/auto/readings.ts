@@ -41,9 +41,8 @@ export function readingOf(part: RecordPart, ref: SchemaRef, writer: Layout, newe
   // A new top-level message has no version in the schema of a query, but the messages in it may have one.
   const other: Layout = found?.format === 'protobuf' && found.queried === 'newer' ? { ...found, root: 'null' } : writer
   const reader = (found && versionIn(withDeclaredTypes(found), writer)) ?? other
-  const narrowed = new Set<string>()
-  const layout = resolve(writer, reader, narrowed)
-  const mayHaveMoves = narrowed.size > 0 && reader.queried === undefined
+  let mayHaveMoves = false
+  const layout = resolve(writer, reader, () => void (mayHaveMoves = reader.queried === undefined))
   const moves = mayHaveMoves ? movesBetween(layout, resolve(writer, { ...reader, queried: 'older' })) : []
   // The moves give a file a mark that release 0.9.0 did not write.
   const hash = shortHash(moves.length === 0 ? layout : [layout, moves])

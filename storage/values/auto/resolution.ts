@@ -16,7 +16,7 @@ import type { EnumType, FilledField, InlineType, Layout, LayoutField, LayoutType
 import { leafTypeOf } from '../layout/leaf-types.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
 import { wire as wireTypes, wireOf } from '../protobuf/proto-skip.ts'
-import { branchesOf, hasValue, kindOf, matchBranches, matchEarlier, matchFields, matchMessages } from './matching.ts'
+import { branchesOf, hasValue, kindOf, matchBranches, matchFields, matchMessages } from './matching.ts'
 
 /** One type can be paired with many types of the other schema. Beyond this many pairs, the writer's types stay as they are. */
 const pairsMax = 20_000
@@ -25,10 +25,10 @@ const pairsMax = 20_000
  * `reader` is null if there is no newer schema. Results are compared to tell whether rows would differ, so the result omits whatever in the
  * reader does not change the rows, such as a new field whose default is null. Even another order of its types makes tables backfill.
  *
- * The keys of the reader's fields in which a union of the writer has lost branches are added to `narrowed`.
+ * `onNarrowed` is called if a union of the writer has lost branches.
  */
-export function resolve(writer: Layout, reader: Layout | null, narrowed = new Set<string>()): Layout {
-  return new Resolver(writer, reader ?? writer, narrowed).layout()
+export function resolve(writer: Layout, reader: Layout | null, onNarrowed = (): void => undefined): Layout {
+  return new Resolver(writer, reader ?? writer, onNarrowed).layout()
 }
 
 type Named = RecordType | EnumType
@@ -37,9 +37,7 @@ class Resolver {
   readonly #writer: Layout
   readonly #reader: Layout
   readonly #isWriterNewer: boolean
-  /** Whether unions get the form that release 0.9.0 gave them. */
-  readonly #isEarlier: boolean
-  readonly #narrowed: Set<string>
+  readonly #onNarrowed: () => void
   readonly #types: Named[] = []
   readonly #filled: Record<number, readonly FilledField[]> = {}
   readonly #empty: number[] = []
@@ -51,11 +49,10 @@ class Resolver {
   /** Pending tasks that build the types which already have an index. Recursion instead could be as deep as the schema is long. */
   readonly #work: (() => void)[] = []
 
-  constructor(writer: Layout, reader: Layout, narrowed: Set<string>) {
+  constructor(writer: Layout, reader: Layout, onNarrowed: () => void) {
     this.#writer = writer
     this.#reader = reader
-    this.#narrowed = narrowed
-    this.#isEarlier = reader.queried === 'older' && reader.unmerged !== undefined
+    this.#onNarrowed = onNarrowed
     this.#isWriterNewer = reader.queried === 'newer'
     this.#namesakes = this.#isWriterNewer ? matchMessages(writer, reader) : new Map()
   }
@@ -68,7 +65,7 @@ class Resolver {
     const marks = { ...(empty.length > 0 && { empty }), ...(queried && { queried, matched: this.#matched, singled: this.#singled }) }
     const layout = { format: writer.format, root, types: this.#types, filled: this.#filled, ...marks }
     // The records in which branches were wrapped must not pass for top-level fields.
-    const isValue = !this.#isEarlier && !hasRootFields(writer) && !hasRootFields(reader) && hasRootFields(layout)
+    const isValue = !hasRootFields(writer) && !hasRootFields(reader) && hasRootFields(layout)
     return isValue ? { ...layout, root: ['record', [['value', root]]] } : layout
   }
 
@@ -98,17 +95,15 @@ class Resolver {
     return index
   }
 
-  /** `field` is the key of the reader's Avro field that has the type: `<index in types> <name>`, or empty at the top level. */
-  #type(written: LayoutType, read: LayoutType, field = ''): LayoutType {
+  #type(written: LayoutType, read: LayoutType): LayoutType {
     const [from, to] = [resolved(written, this.#writer), resolved(read, this.#reader)]
     const isAvro = this.#writer.format === 'avro'
     if (this.#indexes.size > pairsMax) return this.#copy(written, this.#writer)
-    if (kindOf(from) === 'union' || kindOf(to) === 'union')
-      return this.#isEarlier ? this.#earlierUnion(written, read) : this.#union(written, read, field)
+    if (kindOf(from) === 'union' || kindOf(to) === 'union') return this.#union(written, read)
     if (typeof from !== 'string' && typeof to !== 'string') {
       const pair = `${written as number} ${read as number}`
-      if (from[0] === 'array' && to[0] === 'array') return ['array', this.#type(from[1], to[1], field)]
-      if (from[0] === 'map' && to[0] === 'map') return ['map', this.#type(from[1], to[1]), this.#type(from[2], to[2], field)]
+      if (from[0] === 'array' && to[0] === 'array') return ['array', this.#type(from[1], to[1])]
+      if (from[0] === 'map' && to[0] === 'map') return ['map', this.#type(from[1], to[1]), this.#type(from[2], to[2])]
       if (from[0] === 'enum' && to[0] === 'enum') return this.#indexOf(pair, () => this.#enum(from, to, read as number))
       if (from[0] === 'record' && to[0] === 'record') {
         return this.#indexOf(pair, index => {
@@ -162,7 +157,7 @@ class Resolver {
     if (filled.length > 0 && !own.some(hasValue)) this.#empty.push(index)
     return own.map(field => {
       const [[name, type], match] = [field, matches.get(field)]
-      return match === undefined ? [name, this.#copy(type, writer)] : [match[0], this.#type(type, match[1], `${read} ${match[0]}`)]
+      return match === undefined ? [name, this.#copy(type, writer)] : [match[0], this.#type(type, match[1])]
     })
   }
 
@@ -170,20 +165,20 @@ class Resolver {
    * Resolves two types of which at least one is a union. A single type is wrapped if the reader has a struct with a field for each branch.
    * For a query, branches are also merged into the reader's column. In a table they keep their own columns.
    */
-  #union(written: LayoutType, read: LayoutType, field: string): LayoutType {
+  #union(written: LayoutType, read: LayoutType): LayoutType {
     const [writer, reader] = [this.#writer, this.#reader]
     const [from, to] = [branchesOf(written, writer), branchesOf(read, reader).filter(hasValue)]
     const [values, wasStruct, isRoot] = [from.filter(hasValue), isStruct(written, writer), isRootUnion(written, writer)]
     const toStruct = isStruct(read, reader)
     const names = new Set(to.map(([name]) => name))
-    if (wasStruct && (!toStruct || values.some(([name]) => !names.has(name)))) this.#narrowed.add(field)
-    const merges = reader.queried !== undefined && reader.unmerged?.includes(field) !== true
+    if (wasStruct && (!toStruct || values.some(([name]) => !names.has(name)))) this.#onNarrowed()
+    const merges = reader.queried !== undefined
     const isPlain = !toStruct && !isRoot && values.length === 1 && to.length === 1
     const matches = isPlain ? new Map([[values[0]!, to[0]!]]) : matchBranches(writer, values, reader, to, merges)
     const branches = from.map((branch): LayoutField => {
       const match = matches.get(branch)
       if (match === undefined) return [branch[0], this.#copy(branch[1], writer)]
-      const type = this.#type(branch[1], match[1], field)
+      const type = this.#type(branch[1], match[1])
       return toStruct && !wasStruct ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
     })
     if (kindOf(resolved(written, writer)) !== 'union') return branches[0]![1]
@@ -203,23 +198,6 @@ class Resolver {
     // Another type of event at the top level keeps its field.
     const unresolved = isRoot ? [] : [...from.keys()].filter(at => hasValue(from[at]!) && !matches.has(from[at]!))
     return mergedAs((branch, at) => (matches.has(from[at]!) ? branch[1] : wrapped(branch)), unresolved)
-  }
-
-  /** As `#union`, in release 0.9.0. Its queries name the columns that result, so this must not change. */
-  #earlierUnion(written: LayoutType, read: LayoutType): LayoutType {
-    const [writer, reader] = [this.#writer, this.#reader]
-    const [from, to] = [branchesOf(written, writer), branchesOf(read, reader).filter(hasValue)]
-    const values = from.filter(hasValue)
-    const isTopLevel = (type: LayoutType, layout: Layout): boolean => type === layout.root && kindOf(resolved(type, layout)) === 'union'
-    const [wasStruct, toStruct] = [values.length > 1 || isTopLevel(written, writer), to.length > 1 || isTopLevel(read, reader)]
-    const matches = !toStruct && values.length === 1 ? new Map([[values[0]!, to[0]]]) : matchEarlier(writer, values, reader, to)
-    const branches = from.map((branch): LayoutField => {
-      const match = matches.get(branch)
-      if (match === undefined) return [branch[0], this.#copy(branch[1], writer)]
-      const type = this.#type(branch[1], match[1])
-      return toStruct && !wasStruct ? [branch[0], wrapped([match[0], type])] : [toStruct ? match[0] : branch[0], type]
-    })
-    return kindOf(resolved(written, writer)) === 'union' ? ['union', branches] : branches[0]![1]
   }
 
   // ---- Protobuf ---------------------------------------------------------------------------------------------------------------

@@ -2,7 +2,6 @@
  * Prints Avro or Protobuf values as JSON *documents* with the fields of their table, but with recursive parts decoded too (ADR 206). The
  * subclass of a format walks its records and lists. Scalars are read by the same parts that fill the columns of a table.
  */
-import { skipAvro } from '../avro/avro-skip.ts'
 import { braceClose, braceOpen, comma, isText } from '../json/json-syntax.ts'
 import { knownText } from '../known-text.ts'
 import type { KnownText } from '../known-text.ts'
@@ -18,11 +17,10 @@ import { LeafColumn } from '../leaf-column.ts'
 import type { LeafType } from '../leaf-column.ts'
 import { ValueTooLongError } from '../printed-bytes.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
-import { skipMessage } from '../protobuf/proto-skip.ts'
 import type { ColumnPath } from '../value-fields.ts'
 import { joinedType } from '../wider-types.ts'
 import { fieldsIn, groupAt } from './groups.ts'
-import { printBase64, printLeaf, printText } from './leaf-json.ts'
+import { printLeaf, printText } from './leaf-json.ts'
 
 /** Reads a value from the input, and prints it. `depth` counts the levels around it as a flush does: Protobuf's lists and Avro's unions are none. */
 export type Print = (depth: number) => void
@@ -45,8 +43,6 @@ export type Selection = (name: string) => boolean | Selection
 export interface Read {
   readonly type?: LayoutType | undefined
   readonly selection?: Selection | undefined
-  /** With `keepsBytes`: the records and unions around the value. */
-  readonly outer?: readonly Group[] | undefined
 }
 
 export interface PrinterOptions {
@@ -57,8 +53,6 @@ export interface PrinterOptions {
   readonly out: PrintedBytes
   /** A field that is not wanted is printed only as `true` or `null`. Below the top level it may be left out. */
   readonly selection: Selection
-  /** Whether a recursive or empty part is printed as its bytes in Base64. */
-  readonly keepsBytes: boolean
   /** Absent fields take no bytes in a value, so a document may have only so many bytes, and `BYTES_PER_BYTE` more for each of its value. */
   readonly bytesMax: number
 }
@@ -138,8 +132,8 @@ export abstract class DocumentPrinter {
 
   /** Makes the printer of the top-level fields. */
   protected root(group: Group): Print {
-    const { reader, selection, keepsBytes } = this.#options
-    return this.object(group, this.#membersOf(group, rootGroupOf(reader), { selection, outer: keepsBytes ? [] : undefined }), true)
+    const { reader, selection } = this.#options
+    return this.object(group, this.#membersOf(group, rootGroupOf(reader), { selection }), true)
   }
 
   /** Makes the printer of a record or union. */
@@ -147,17 +141,10 @@ export abstract class DocumentPrinter {
 
   /** As `object`, but once for each pair of types, and only when a value needs it, because types can be recursive. */
   protected group(group: Group, read: Read): Print {
-    const [{ input, layout, out }, { selection, outer }, other] = [this, read, this.#typeOf(read)]
-    const skip = layout.format === 'avro' ? skipAvro : skipMessage
-    if (outer !== undefined && (outer.includes(group) || group[1].every(([, type]) => type === 'null')))
-      return () => {
-        const { at } = input
-        skip(input, layout, group)
-        printBase64(out, input.bytes, at, input.at)
-      }
+    const [{ selection }, other] = [read, this.#typeOf(read)]
     let print: Print | undefined
     const lazy: Print = depth => (print ??= this.object(group, this.#membersOf(group, other, read), false))(depth)
-    if (selection !== undefined || outer !== undefined) return lazy
+    if (selection !== undefined) return lazy
     const byReader = this.#groups.get(group) ?? this.#groups.set(group, new Map()).get(group)!
     return byReader.get(other) ?? byReader.set(other, lazy).get(other)!
   }
@@ -237,17 +224,15 @@ export abstract class DocumentPrinter {
     return type === undefined ? undefined : withoutNull(type, this.#options.reader)
   }
 
-  #membersOf(group: Group, read: InlineType | undefined, { selection = () => true, outer }: Read): Member[] {
+  #membersOf(group: Group, read: InlineType | undefined, { selection = () => true }: Read): Member[] {
     const known = new Map(
       read !== undefined && isGroup(read) ? fieldsIn(read, this.#options.reader).map(field => [field[0], field[1]]) : [],
     )
     const written = new Map(fieldsIn(group, this.layout).map(field => [field[0], field]))
     return Array.from(new Set([...known.keys(), ...written.keys()]), (name, at) => {
       const [head, wanted] = [knownText(`${at === 0 ? '' : ','}${JSON.stringify(name)}:`), selection(name)]
-      const below = {
-        type: known.get(name),
+      const below = {         type: known.get(name),
         selection: typeof wanted === 'boolean' ? undefined : wanted,
-        outer: outer && [...outer, group],
       }
       return { name, head, field: written.get(name), isWanted: wanted !== false, read: below }
     })

@@ -98,11 +98,6 @@ export interface Layout {
   readonly singled?: readonly string[]
   /** Set on the schema of a derived topic's query, and on the layouts resolved against it: how the writer's schema relates to that one. */
   readonly queried?: 'older' | 'newer'
-  /**
-   * Set on the schema of a query whose plan lacks `mergesUnions`. The unions of older writers then have the form of release 0.9.0. Those of
-   * newer writers are not merged in these fields, which have the keys of `defaults`.
-   */
-  readonly unmerged?: readonly string[]
 }
 
 export interface NamedType {

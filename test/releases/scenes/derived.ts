@@ -1,11 +1,21 @@
-/** Derived topics go on exactly once with the plans that a release has stored. */
+/** Derived topics go on exactly once with the queries that a release has stored. Those whose results could change wait for `alter`. */
 import assert from 'node:assert/strict'
 import { create, send } from '../../derive/support.ts'
 import { framed } from '../../schemas/columns/support.ts'
 import { isSince } from '../releases.ts'
+import type { Release } from '../releases.ts'
 import { PAYMENTS, auto, payment } from '../scene.ts'
 import type { Scene } from '../scene.ts'
 import type { Site } from '../site.ts'
+
+const ofUnions = [
+  ...'card cast copied mapped named other path plain star whole'.split(' ').map(name => `events_${name}`),
+  ...'alone both filtered scalar'.split(' ').map(name => `bills_${name}`),
+]
+/** By release: the derived topics that the upgrade stops. */
+const stoppedTopics: Record<string, string[]> = { '0.4.0': ['large'], '0.7.0': ['orders_1', 'orders_2'], '0.9.0': ofUnions }
+
+export const stoppedAfter = ({ name }: Release): string[] => (stoppedTopics[name] ?? []).toSorted()
 
 const pay = (site: Site, turn: number): Promise<number> =>
   site.side.send('transfers', payment(`large-${turn}`, 10 + turn, { note: 'x' }), payment(`small-${turn}`, 1, { note: 'x' }))
@@ -22,14 +32,14 @@ export const filter: Scene<null> = {
   },
   async goOn({ main, release }) {
     await pay(main, 1)
+    if (stoppedAfter(release).includes('large'))
+      await main.api.call('PATCH /derived-topics/:topic', { topic: 'large', sql: 'SELECT key, * EXCLUDE (note) FROM transfers WHERE amount > 5' })
     const rows = Object.entries({ 'large-0': 10, 'large-1': 11 })
     await main.expectTable('topics/large', PAYMENTS, rows)
     assert.deepEqual(
       await main.derived('large'),
       rows.map(([name, amount]) => JSON.stringify({ name, amount })),
     )
-    const status = JSON.stringify(await main.api.call('GET /derived-topics/:topic', { topic: 'large' }))
-    assert.equal(status.includes('0.4.0 has set its query'), release.name === '0.4.0')
   },
 }
 
@@ -52,8 +62,9 @@ function plansOn(source: string, queries: Queries, messageOf: (site: Site) => Pr
       await expectRows(main, known.length, 1)
       return known.length
     },
-    async goOn({ main }, count) {
+    async goOn({ main, release }, count) {
       await send(main.api, source, [await messageOf(main)])
+      for (const name of stoppedAfter(release).filter(one => one.startsWith(source))) await main.command(`derive alter ${name}`)
       await expectRows(main, count, 2)
     },
   }

@@ -1,7 +1,7 @@
-/** Release 0.9.0 has left old rows in other columns when a union of Avro changed, and its derived topics read them there. */
+/** Release 0.9.0 has left old rows in other columns when a union of Avro changed, and its derived topics read them there. These stop. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { send } from '../../derive/support.ts'
+import { consumed, send } from '../../derive/support.ts'
 import { framed } from '../../schemas/columns/support.ts'
 import { record } from '../../storage/values/layouts/support.ts'
 import { auto } from '../scene.ts'
@@ -96,24 +96,16 @@ export const narrowedUnions: Scene<Record<string, unknown[]>> = {
     return notes
   },
   async goOn({ main }, notes) {
-    const twice = (name: string): unknown[] => Array(2).fill(notes[name]![0])
     await sendEvent(main, 'events', wide)
     await expectBranchesInTable(main)
 
-    // A new query reads the form that it names.
-    assert.doesNotMatch(await main.derive('new_plain', plain), /union/)
-    assert.deepEqual(await main.derived('new_plain'), Array(3).fill(notes['plain']![0]))
-    assert.match(await main.derive('new_path', path), /JSON paths/)
-    for (const [name, sql] of Object.entries(ofBranches)) {
-      assert.match(await main.derive(`new_${name}`, sql), /names a column of an older union/, name)
-      assert.deepEqual(await main.derived(`new_${name}`), twice(name), name)
-    }
-
-    for (const name of Object.keys(running)) assert.deepEqual(await main.derived(`events_${name}`), twice(name), name)
+    // A query that names a former branch is refused. Any other gets all records in the form of the newest schema.
+    for (const [name, sql] of Object.entries({ ...ofBranches, path }))
+      await assert.rejects(main.derive(`new_${name}`, sql), { message: /names a branch of a union/, hint: /d\.x for d\.A\.x|d for d\.A/ }, name)
+    for (const name of Object.keys(running)) assert.deepEqual(await consumed(main.broker, `events_${name}`), notes[name]!.slice(0, 1), name)
+    await main.command('derive alter events_plain')
     await sendEvent(main, 'events', restored)
-    // A query that reads no branch follows a newer schema, and a union that gains a type is merged beside one that is restored.
-    const expected = { ...notes, plain: twice('plain'), card: [...twice('card'), '{"till":4}'] }
-    for (const [name, values] of Object.entries(expected)) assert.deepEqual(await main.derived(`events_${name}`), values, name)
+    assert.deepEqual(await main.derived('events_plain'), Array(3).fill(notes['plain']![0]))
   },
 }
 
@@ -186,7 +178,8 @@ export const changedUnions: Scene<Record<string, unknown[]>> = {
   async goOn({ main }, notes) {
     await sendBefore(main)
     await expectFirstBill(main)
-    for (const [name, values] of Object.entries(notes)) assert.deepEqual(await main.derived(`bills_${name}`), [...values, values[0]], name)
+    for (const [name, values] of Object.entries(notes)) assert.deepEqual(await consumed(main.broker, `bills_${name}`), values, name)
+    await assert.rejects(main.derive('doubled', onBills.filtered), { hint: /event\.Paid for event\.Paid\.Paid/ })
     await main.derive('whole', 'SELECT event.Paid.amount + 0 AS n, one.int + 0 AS m, hash(event, one) > 0 AS h FROM bills')
     assert.equal((await main.derived('whole'))[0], '{"n":10,"m":3,"h":true}')
   },

@@ -1,18 +1,16 @@
 /** Compiles the query of a derived topic with the caller's rights, using the current types of its sources' fields. */
+import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import { marksIn } from '../../../../storage/delta/typing.ts'
 import { valueFieldsOf } from '../../../../storage/delta/value-columns.ts'
 import type { Derivation, DerivationSource } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { obstacleTo } from '../../../../storage/journal/obstacles.ts'
-import type { ValuesConfig } from '../../../../storage/partition/types.ts'
 import { parsedSchemaKey, partsOf } from '../../../../storage/values/auto/marks.ts'
-import { addColumns, withDeclaredTypes } from '../../../../storage/values/auto/readings.ts'
+import { withDeclaredTypes } from '../../../../storage/values/auto/readings.ts'
 import { parsedLack } from '../../../../storage/values/lack-marks.ts'
 import type { LackReason } from '../../../../storage/values/lack-marks.ts'
 import { messageLayout } from '../../../../storage/values/layout/layout.ts'
-import type { Layout } from '../../../../storage/values/layout/layout.ts'
-import { ValueSchema } from '../../../../storage/values/schema-growth.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { withRetention } from '../../../topics/inherited-configs.ts'
 import { rowFieldsOf, sqlTypesOf } from '../../../topics/row-fields.ts'
@@ -20,14 +18,14 @@ import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { SCHEMA_COLUMNS_MAX } from '../../../sql/derive/calls.ts'
 import type { Definition, QuerySource } from '../../../sql/derive/calls.ts'
-import { withDecodedFields } from '../../../sql/derive/decoded-fields.ts'
+import { withDecodedFields, withSchemaColumns } from '../../../sql/derive/decoded-fields.ts'
 import { formWarnings } from '../../../sql/derive/forms.ts'
 import { withNamedFields } from '../../../sql/derive/named-fields.ts'
 import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
-import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
+import { schemasOf, valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../../sql/errors.ts'
-import { unionsOf } from '../../../sql/fields/former-unions.ts'
+import { refuseFormerBranches } from '../../../sql/fields/former-unions.ts'
 import type { Job } from '../../../sql/job.ts'
 import { records, viewOf } from '../../../sql/views.ts'
 import type { BrokerContext } from '../broker/context.ts'
@@ -81,16 +79,27 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.found.fields))
   const hasKeys = topics.map((topic, at) => typed[at]!.hasKeys || deleting.includes(topic))
   const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, hasKeys: hasKeys[at]! }))
-  const { findings, mergesUnions, ...compiled } = await job.derive('compile', { sql, sources: inputs })
-  const unions = await unionsOf(job, { sql, sources: inputs }, { ...compiled, findings }, typed, context.parts.broker.engine.layouts)
+  const result = await job.derive('compile', { sql, sources: inputs })
+  const schemas = await Promise.all(typed.map(({ schemaIds }) => schemasOf(schemaIds, context.parts.broker.engine.layouts)))
+  await refuseFormerBranches(job, { sql, sources: inputs }, result, schemas)
+  const { findings, ...compiled } = result
   const { starred, inMicroseconds, declared, outlines } = findings
-  const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
+  if (inMicroseconds.length > 0)
+    throw new SqlError(
+      'invalid',
+      `the query reads times with nanoseconds, but the times in ${inMicroseconds.join(', ')} would have only microseconds`,
+      'Select such a field by its name to keep them. To drop them, cast the column, as in (created + INTERVAL 1 HOUR)::TIMESTAMPTZ.',
+    )
+  const sources = typed.map(({ configs, schemaIds, found: { fields, maps = [], mixed = [] } }, at) => ({
+    ...compiled.sources[at]!,
+    configs,
+    schemaIds,
+    surveyed: { maps, mixed, hasEnvelopes: hasEnvelopes(fields) },
+  }))
   const sqlTypes = rowFieldsOf(compiled) === null ? commonSqlTypes(inputs.map(({ fields }) => fields)) : []
-  const needed: Plan = {
-    v: planFormat,
+  const needed: Plan = {    v: planFormat,
     ...compiled,
     ...(sqlTypes.length > 0 && { sqlTypes }),
-    ...(unions.areMerged && { mergesUnions }),
     sources,
   }
   const left = PLAN_LENGTH_MAX - planText(needed).length
@@ -123,11 +132,7 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
       )
   }
   if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. Expressions get the text of such a field.`)
-  warnings.push(...unions.warnings, ...formWarnings(plan.unproved!, true))
-  if (inMicroseconds.length > 0)
-    warnings.push(
-      `The times in ${inMicroseconds.join(', ')} have microseconds, although the query reads times with nanoseconds. A field keeps these only if the query passes it on unchanged.`,
-    )
+  warnings.push(...formWarnings(plan.unproved!, true))
   return { plan, sources: topics, fields: typed.map(({ found }) => found.fields), deleting, findings, warnings }
 }
 
@@ -167,7 +172,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   if (batch === null) {
     const { id, schema } = await layouts.latest(config.subject ?? `${topic.name}-value`)
     const layout = typeof schema === 'string' ? null : messageLayout(withDeclaredTypes(schema), config.message ?? [])
-    const fields = withColumnsOf(layout, table === null ? [] : valueFieldsOf(table), config)
+    const fields = withSchemaColumns(table === null ? [] : valueFieldsOf(table), layout === null ? [] : [layout], config)
     return {
       configs,
       found: { fields: withDecodedFields(fields, [schema]) },
@@ -212,13 +217,6 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
       found?.isCut === false ? tableLacks && !isAll : tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
     isTextInSql: !isAuto && refs.length === 0,
   }
-}
-
-function withColumnsOf(layout: Layout | null, fields: readonly ValueField[], config: ValuesConfig): readonly ValueField[] {
-  if (layout === null) return fields
-  const columns = new ValueSchema(fields, [], { ...config, widens: true })
-  addColumns(layout, columns, columns.root)
-  return columns.fields()
 }
 
 async function heldBy(topic: TopicRecord, context: BrokerContext): Promise<number> {

@@ -4,13 +4,14 @@ import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
 import type { TopicId } from '../../../../storage/types.ts'
 import { errorsTopicOf } from '../../../sql/derive/origin.ts'
 import type { ErrorEntry } from '../../../sql/derive/origin.ts'
+import { isCurrent, planOf } from '../../../sql/derive/plan.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import type { DerivedFailure } from '../contract/derived.ts'
 import { boundsOf } from '../kafka/partitions.ts'
 import { Scan } from '../kafka/scan.ts'
 import { inJob } from './define.ts'
-import { shownFailure, storedTrial, tryRecords } from './trial.ts'
+import { shownFailure, tryRecords } from './trial.ts'
 
 /** Offsets to read per wanted entry: a transaction marker may follow each entry, and aborted transactions use up further offsets. */
 const OFFSETS_PER_ENTRY = 4
@@ -30,9 +31,10 @@ export async function lastFailures(topic: TopicRecord, limit: number, context: B
     return isReadable && failures[at]!.detail === null ? [{ failure: failures[at]!, index, source }] : []
   })
   // DuckDB's messages may quote the query, so details need the right to see the topic's configs.
-  if (explainable.length === 0 || !caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))) return failures
+  const plan = planOf(topic.derivation!)
+  if (explainable.length === 0 || !isCurrent(plan) || !caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))) return failures
   await inJob(context, async job => {
-    const trial = await storedTrial(job, topic)
+    const trial = { job, plan, target: topic }
     for (const { failure, index, source } of explainable) {
       const range = { partition: failure.partition, from: failure.offset, to: failure.offset + 1 }
       const [again] = (await tryRecords(trial, index, source, [range], context)).failures

@@ -4,7 +4,7 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { NOTED_FIELDS_MAX, noNotes } from '../../../sql/derive/calls.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
 import type { RunJob } from '../../../sql/derive/evaluator.ts'
-import { passesBytes, planOf } from '../../../sql/derive/plan.ts'
+import { isCurrent, planOf } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
@@ -12,7 +12,7 @@ import { ApiError } from '../contract/api-error.ts'
 import { inJob } from './define.ts'
 import { EXAMPLES_MAX, presentNote } from './left-out.ts'
 import type { Position } from './progress.ts'
-import { storedTrial, tryRecords } from './trial.ts'
+import { tryRecords } from './trial.ts'
 
 /** A status waits this long for a process of SQL, and then goes without what that would find. */
 const SQL_WAIT_MS = 5000
@@ -32,10 +32,6 @@ export async function fieldWarnings(
   const { caller, parts } = context
   const [plan, again] = [planOf(topic.derivation!), `Set the query again with bayou derive alter ${topic.name}`]
   const warnings: string[] = []
-  if (plan.v === 1 && !passesBytes(plan) && plan.sources.some(({ fields }) => fields.length > 0))
-    return [
-      `Release 0.4.0 has set its query, so the fields that it passes on are typed and printed again: times are in UTC, objects lack their later members, and a value of another type fails its record. ${again}`,
-    ]
   for (const [at, { id, name }] of topic.derivation!.sources.entries()) {
     const [source, { leftOut, fields, hidden }] = [parts.broker.topics.byId(id), notes[id] ?? noNotes]
     const stored = positions[at]!.flatMap(one => presentNote(one.leftOut, plan.sources[at]!, topic, parts.broker) ?? [])
@@ -68,10 +64,10 @@ async function namesIn(
   const known = namesRead.get(derivation) ?? namesRead.set(derivation, new Map()).get(derivation)!
   const keyOf = (example: Notes['examples'][number]): string => [index, ...example].join()
   const unread = examples.filter(example => !known.has(keyOf(example)))
-  if (unread.length > 0)
+  if (unread.length > 0 && isCurrent(planOf(derivation)))
     await ifPossible(context, run =>
       run(async job => {
-        const trial = await storedTrial(job, topic)
+        const trial = { job, plan: planOf(derivation), target: topic }
         for (const [partition, from] of unread) {
           const { notes } = await tryRecords(trial, index, source, [{ partition, from, to: from + 1 }], context)
           known.set(keyOf([partition, from]), notes.fields)

@@ -77,7 +77,8 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
     )
     const lacks = lacksIn(topic)
     const ofFields = await fieldWarnings(topic, notes.get(topic.id) ?? {}, allPositions, context)
-    const warnings = [...lacks, ...unprovedWarnings(topic, seesQuery), ...ofFields].map(hide)
+    const { unproved } = planOf(topic.derivation!)
+    const warnings = [...lacks, ...(unproved ? formWarnings(unproved, seesQuery) : []), ...ofFields].map(hide)
     statuses.push({
       name: topic.name,
       state,
@@ -91,15 +92,6 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
     })
   })
   return statuses.sort((a, b) => (a.name < b.name ? -1 : 1))
-}
-
-function unprovedWarnings({ name, derivation }: TopicRecord, seesQuery: boolean): string[] {
-  const { unproved, sources } = planOf(derivation!)
-  if (unproved !== undefined) return formWarnings(unproved, seesQuery)
-  if (sources.every(({ fields }) => fields.length === 0)) return []
-  return [
-    `Its query was set before release 0.6.0, and is not checked against the tested SQL. If it has JSON paths or unnest, they miss the members that producers have added since. Set the query again with bayou derive alter ${name}`,
-  ]
 }
 
 /** Reads the progress in a source with the owner's rights, because a reader of a derived topic needs no right on its sources. */

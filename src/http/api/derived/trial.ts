@@ -8,11 +8,9 @@ import { batchesOf } from '../../../calls/fetched-batches.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 import { blobText } from '../../../sql/blob-text.ts'
 import type { Definition, Failure } from '../../../sql/derive/calls.ts'
-import { assertFaithful } from '../../../sql/derive/earlier-plans.ts'
 import { Evaluator, targetOf } from '../../../sql/derive/evaluator.ts'
 import type { Evaluated } from '../../../sql/derive/evaluator.ts'
 import type { FailureKind } from '../../../sql/derive/origin.ts'
-import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import type { Job } from '../../../sql/job.ts'
 import type { BrokerContext } from '../broker/context.ts'
@@ -21,7 +19,7 @@ import type { Range } from '../kafka/scan.ts'
 import { startsOf } from './define.ts'
 import type { Shape } from './shape.ts'
 
-export interface Trial {
+interface Trial {
   readonly job: Job
   readonly plan: Plan
   readonly target: Pick<TopicRecord, 'partitions' | 'configs'>
@@ -72,12 +70,6 @@ export async function tryDefinition(
       .flat()
       .slice(0, limit),
   }
-}
-
-/** Returns the trial of the query that a derived topic has. Throws SqlError. */
-export async function storedTrial(job: Job, target: TopicRecord): Promise<Trial> {
-  await assertFaithful(target.derivation!, work => work(job))
-  return { job, plan: planOf(target.derivation!), target }
 }
 
 /** Evaluates the first records of the ranges, which must ascend by partition. */

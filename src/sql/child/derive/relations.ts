@@ -49,10 +49,12 @@ export function leafTypeOf({ type }: Column): string {
 }
 
 /** The `pathName` of the leaf of a column that has no children. */
-export function leafPathOf({ steps }: Column): string {
-  return pathName(
-    steps.flatMap(step => (typeof step === 'string' ? [step] : step.into === 'map' ? [mapStep, 'value'] : [listStep, 'element'])),
-  )
+export function leafPathOf(column: Column): string {
+  return pathName(stepsOf(column))
+}
+
+export function stepsOf({ steps }: Column): string[] {
+  return steps.flatMap(step => (typeof step === 'string' ? [step] : step.into === 'map' ? [mapStep, 'value'] : [listStep, 'element']))
 }
 
 /**

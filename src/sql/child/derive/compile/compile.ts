@@ -2,9 +2,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
-import type { DeriveCalls, Query, QuerySource, Review } from '../../../derive/calls.ts'
+import type { DeriveCalls, Query, QuerySource } from '../../../derive/calls.ts'
 import { unprovedOf } from '../../../derive/forms.ts'
-import { elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
+import { compilerMarks, elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
@@ -15,13 +15,13 @@ import { filtersOf } from '../filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
 import { hasNullKey, keyFormsOf } from './key-forms.ts'
 import { leavesIn } from './leaves.ts'
-import { lostMaskIn, shadowedMaskIn } from './lost-parts.ts'
+import { shadowedMaskIn } from './lost-parts.ts'
 import { outlineOf } from './outlines.ts'
 import { isPart, partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
 import { needsBothForms } from './part-uses.ts'
 import type { Access } from './passed-fields.ts'
-import { faithfulPrintOf, printed } from '../print.ts'
+import { printed } from '../print.ts'
 import { probeOf } from './probes.ts'
 import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
@@ -29,7 +29,7 @@ import { columnsOf, over } from '../relations.ts'
 import { Rewriter, fillsAfter, selectsTombstones } from './rewrite.ts'
 import { withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
-import { aliasOf, namesIn, nodesOf, parsed, refusal, selectOf, selectsOf } from '../tree.ts'
+import { aliasOf, nameOf, namesIn, nodesOf, parsed, refusal, selectOf, selectsOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import { UsedMembers } from './used-members.ts'
 
@@ -44,14 +44,6 @@ export async function compile(connection: DuckDBConnection, input: Query): Promi
   if (result.omits?.includes('key') !== true || !input.sources.some(({ hasKeys }) => hasKeys)) return result
   const keyForms = await keyFormsOf(connection, input, sql => compileQuery(connection, { ...input, sql }).catch(undefinedIfInvalid))
   return { ...result, findings: { ...result.findings, keyForms } }
-}
-
-export async function review(connection: DuckDBConnection, stored: Parameters<DeriveCalls['review']>[0]): Promise<Review> {
-  const query = await parsed(connection, stored.sql)
-  return {
-    isFaithful: (await faithfulPrintOf(connection, query)) !== null,
-    lostMask: lostMaskIn(query, stored.columns, stored.sources) ?? null,
-  }
 }
 
 function undefinedIfInvalid(error: unknown): undefined {
@@ -118,7 +110,7 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
     ...(castsBytes(statement.applications) && { castsBytes: true as const }),
   }
-  return { ...statement.compiled, isChecked: true, mergesUnions: true, unproved, sources, findings }
+  return { ...statement.compiled, ...compilerMarks, unproved, sources, findings }
 }
 
 async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewriter, given: readonly QuerySource[]) {
@@ -234,15 +226,16 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
   const { uses, passed, mayDrop, filters, readsChanges, choosesDeletes, passesTruncates } = bound.rewriter
   const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
   // If a source has times with nanoseconds, a time that the query passes on unchanged becomes a text, which keeps them. So the computed
-  // outputs that are still timestamps have only microseconds. They are collected for a warning.
+  // outputs that are still timestamps have only microseconds. A new query must say that it means that.
   const isCut = ({ name, type }: Output): boolean => folded(name) !== 'timestamp' && /\bTIMESTAMP\b/.test(type.toString())
   const isComputed = ({ name }: Output): boolean => !passed.copies.every(all => all.some(copy => outputs[copy.member]!.name === name))
+  const isMeant = ({ name }: Output): boolean => cuttingItemsIn(written).has(folded(name)) || /^(CAST|date_trunc|time_bucket)\(/.test(name)
   const inMicroseconds = uses.some((use, at) => use.hasNanos(shapes[at]!.fields))
-    ? (await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all)))).filter(isCut).filter(isComputed)
+    ? (await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all)))).filter(one => isCut(one) && isComputed(one) && !isMeant(one))
     : []
   const withFractions = shapes.map(shape => relationWith({ ...shape, fields: withDoubles(shape.fields) }, null))
   const reaches = (name: string): boolean => bound.rewriter.parts.reaches(name)
-  const hasBytes = ({ name, type }: Output): boolean => (isPart(name) ? /.BLOB/ : /BLOB/).test(type.toString()) && reaches(name)
+  const hasBytes = ({ name, type }: Output): boolean => (isPart(name) ? /.BLOB/ : /BLOB/).test(type.toString()) && bound.rewriter.parts.passesBytes(name)
   const widened = await outputsWith(withFractions).catch(() => outputs)
   return {
     exposesBytes: outputs.filter(isComputed).some(hasBytes),
@@ -268,6 +261,12 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
     hasNullKey: hasNullKey(written),
     passesTruncates,
   }
+}
+
+/** Returns the names of the columns that a query casts or truncates. */
+function cuttingItemsIn(query: Node): Set<string> {
+  const items = nodesOf(query).flatMap(({ select_list: list = [] }) => list)
+  return new Set(items.filter(item => item.class === 'CAST' || /^(date_trunc|time_bucket)$/i.test(item.function_name ?? '')).map(nameOf))
 }
 
 /** Whether the column `key`, which is at `place`, is known to depend on nothing but the key of the record. */

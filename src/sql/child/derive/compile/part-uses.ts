@@ -57,6 +57,11 @@ export class PartUses {
     return (this.#results.get(/\W/.test(column) ? '' : folded(column)) ?? this.#named(column)).length > 0
   }
 
+  /** Whether a result column that the outermost SELECT only names may have a part as bytes. */
+  passesBytes(column: string): boolean {
+    return !this.#results.has(folded(column)) && this.#named(column).some(field => partsIn(field).some(part => this.#uses.bytes.has(part)))
+  }
+
   #named(name: string): UsedField[] {
     return [...(this.#held.get(folded(name)) ?? [])]
   }

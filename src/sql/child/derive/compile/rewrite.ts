@@ -82,7 +82,7 @@ export class Rewriter {
     if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
     this.bare = resolveRecordNames(query, this.uses)
     const tested = testedIn(query)
-    this.readsChanges = sources.length === 1 && hasEnvelopes(sources[0]!.fields)
+    this.readsChanges = sources.length === 1 && (sources[0]!.hasEnvelopes ?? hasEnvelopes(sources[0]!.fields))
     this.choosesDeletes = tested.has('value') || (this.readsChanges && tested.has('op'))
     this.passesTruncates = this.readsChanges && !this.choosesDeletes && keepsOp(query)
     if (this.passesTruncates) passTruncates(query)

@@ -66,8 +66,7 @@ export class Documents {
   constructor(records: StepRecords, plan: Plan, shape: SourceShape, options: SourceOptions, out: PrintedBytes, bytesMax: number) {
     const [{ schemas, subject, message }, { copies = [], stars = [], wholes = [] }] = [options, shape]
     const texts = (shape.texts ?? []).filter(text => text !== null)
-    // Other topics may read the rows of an earlier release's plan, so these keep their form.
-    const [isParsed, keepsBytes] = [parsesJson(plan), plan.isChecked !== true]
+    const isParsed = parsesJson(plan)
     const whole = [
       ...copies,
       ...wholes,
@@ -93,7 +92,7 @@ export class Documents {
       message,
       decoderOf: (writer, ref) => {
         const Printer = writer.format === 'avro' ? AvroPrinter : ProtobufPrinter
-        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, selection, keepsBytes, bytesMax })
+        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, selection, bytesMax })
         return (bytes, _start, body, end, row) => {
           printer.isBare = this.#isBare
           const fault = printer.print(bytes, body, end)

@@ -1,0 +1,94 @@
+/**
+ * Compiles a stored query again after an upgrade (ADR 216). The query and the types of its inputs are what defines a derived topic. The rest
+ * of its plan is a cache, which is replaced unless that would change the topic's results.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { Derivation } from '../../../storage/journal/derivations.ts'
+import type { KnownSchema } from '../../../storage/values/schema/schema-readers.ts'
+import { noMemberName } from '../../../storage/values/layout/placement.ts'
+import { listStep } from '../../../storage/values/repeats.ts'
+import { columnName, ownedBy } from '../../../storage/values/value-fields.ts'
+import type { ValueField } from '../../../storage/values/value-fields.ts'
+import { writtenName } from '../child/derive/typed-fields.ts'
+import { SqlError } from '../errors.ts'
+import { hadOtherUnions } from '../fields/former-unions.ts'
+import type { Job } from '../job.ts'
+import { folded } from '../sql-text.ts'
+import type { QuerySource } from './calls.ts'
+import { hasDecodedFields, layoutsAmong, withDecodedFields, withSchemaColumns } from './decoded-fields.ts'
+import { compilerMarks, hasHadOtherKeys, planOf } from './plan.ts'
+import type { Compiled, Plan, SourcePlan, SourceShape } from './plan.ts'
+
+/** What is known today about a source of a stored query. */
+export interface KnownSource {
+  /** Those of `SourcePlan.schemaIds`. */
+  readonly schemas: readonly KnownSchema[]
+  /** The columns of its newest records. They matter only if `mayShiftTimes`. */
+  readonly sampled: readonly ValueField[]
+}
+
+/** Releases before 0.11.0 took most times without a zone for times in UTC. */
+export function mayShiftTimes({ compiler, statement }: Plan): boolean {
+  return compiler === undefined && /\btimezone"?\(/i.test(statement)
+}
+
+/** Returns the plan of this release, or why the topic cannot go on with it. */
+export async function upgraded(job: Job, derivation: Derivation, known: readonly KnownSource[]): Promise<Plan | string> {
+  const [{ sql }, plan] = [derivation, planOf(derivation)]
+  const paths = (await job.inspect(sql)).references.map(({ path }) => path)
+  const names = derivation.sources.map(({ name }) => name)
+  const indexOf = (name: string): number => (names.includes(name) ? names.indexOf(name) : names.map(folded).indexOf(folded(name)))
+  const sources = plan.sources.map((source, at): QuerySource => ({
+    paths: paths.filter(path => [path, path.slice(1)].map(one => indexOf(one.join('.'))).find(index => index >= 0) === at),
+    fields: withDecodedFields(fieldsOf(source, sql), known[at]!.schemas),
+    ...(source.surveyed ?? { hasEnvelopes: plan.statement.includes("(op = 't') OR") }),
+  }))
+  const today = mayShiftTimes(plan) ? known.map(({ sampled, schemas }) => withSchemaColumns(sampled, layoutsAmong(schemas))) : undefined
+  const { lostMask, shiftsTimes } = await job.derive('review', { sql, plan, ...(today && { today }) })
+  if (lostMask !== null) return `its query tries to hide the ${lostMask} of the source, but readers get it`
+  if (shiftsTimes) return 'its query applies AT TIME ZONE to a field that may have no time zone, and then shifts it the wrong way'
+  for (const [at, { fields }] of sources.entries()) {
+    const { copies, texts } = plan.sources[at]!
+    if (!plan.mergesUnions && (await hadOtherUnions(known[at]!.schemas, fields)))
+      return 'its query reads a union whose branches have changed, and this release gives older records the form of the newest schema'
+    if (!plan.isChecked && hasDecodedFields(fields) && (copies ?? texts) !== undefined)
+      return 'its rows have recursive fields as Base64, and this release writes them as JSON'
+  }
+  const compiled = await job.derive('compile', { sql, sources, copiesParts: plan.rules === undefined }).catch((error: unknown) => {
+    if (!(error instanceof SqlError) || error.kind !== 'invalid') throw error
+  })
+  const kept = { ...plan, ...compilerMarks, ...(hasHadOtherKeys(derivation) && { hadOtherKeys: true as const }) }
+  if (compiled !== undefined && isDeepStrictEqual(resultsOf(compiled), resultsOf(plan))) {
+    const { findings, sources: shapes, ...parts } = compiled
+    // The members that a star keeps were learned from records, and stay as they are.
+    const pinned = plan.sources.map(({ configs, schemaIds, surveyed, stars, copies }, at) => ({ ...shapes[at]!, configs, schemaIds, surveyed, ...(stars && { stars }), ...(copies && { copies }) }))
+    return { mayDrop: findings.mayDrop, ...kept, ...parts, sources: pinned }
+  }
+  // Release 0.10.0 computes the same rows as this one. It only stored too little about some inputs, or took a query that is refused now.
+  if (plan.compiler === undefined && plan.mergesUnions) return kept
+  return 'this release compiles its query in another way, so its rows may change. Earlier ones converted fields that are copied now'
+}
+
+/** The columns that a query has seen. A field that it reads only as text, or that a star excludes, has no stored type, and needs none. */
+function fieldsOf({ fields, named = fields, stars = [], texts = [] }: SourcePlan, sql: string): readonly ValueField[] {
+  const object: ValueField['type'] = [{ name: noMemberName, type: 'boolean' }]
+  const list: ValueField['type'] = [{ name: listStep, type: [{ name: 'element', type: object }] }]
+  const starred = stars.flatMap(({ path, known }) => (path.length === 0 ? known : []))
+  const excluded = starred.filter(field => field !== '' && folded(sql).includes(folded(columnName(field, true))))
+  const others = [...texts.filter(text => text !== null), ...excluded.map(field => ({ path: [field], form: 'json' }))]
+  return others.reduce((all, { path, form }) => withField(all, path, form === 'json' ? object : list), named)
+}
+
+function withField(fields: readonly ValueField[], path: readonly string[], type: ValueField['type'], depth = 0): readonly ValueField[] {
+  const [field, isLast] = [path[depth]!, depth === path.length - 1]
+  const known = fields.find(one => writtenName(one, depth === 0) === field)
+  const below = (members: readonly ValueField[]): ValueField['type'] => (isLast ? type : withField(members, path, type, depth + 1))
+  if (known === undefined) return [...fields, ownedBy(field, { name: columnName(field, depth === 0), type: below([]) })]
+  return fields.map(one => (one !== known || isLast || typeof one.type === 'string' ? one : { ...one, type: below(one.type) }))
+}
+
+/** The parts of a plan that determine its rows, as they are stored. */
+function resultsOf({ statement, members, computed, columns, sets, sources }: Compiled & { sources: readonly SourceShape[] }): unknown {
+  const read = sources.map(({ texts, copies }) => [texts, copies?.map(({ member, path, listDepth, lists }) => [member, path, listDepth, lists])])
+  return JSON.parse(JSON.stringify([statement, members, computed, columns, sets, read]))
+}
