@@ -99,7 +99,10 @@ export function derive(command: Command, cli: Cli): void {
   })
 
   const alter = withQuery(
-    named('alter', 'change the query or the error handling for subsequent records').argument('[query]', 'new SQL query (default: the present one, with the fields that its sources have now)'),
+    named('alter', 'change the query or the error handling for subsequent records').argument(
+      '[query]',
+      'new SQL query (default: the present one, with the fields that its sources have now)',
+    ),
   )
     .option('--force', 'set the query even if it breaks derived topics that read this one, and stop them')
     .option(...yesOption)

@@ -39,7 +39,8 @@ export async function checkPlans({ topics }: JournalState, store: ObjectStore): 
       const plan = planOf(derivation)
       const known = plan.sources.map(({ schemaIds }) => ({ schemas: schemaIds.map(schemaOf), sampled: [] }))
       const outcome = await duckdb.run(job => upgraded(job, derivation, known), new AbortController().signal)
-      const warn = (message: string, advice: string): unknown => findings.push({ id, severity: 'warning', subject: `topic ${name}`, message, advice })
+      const warn = (message: string, advice: string): unknown =>
+        findings.push({ id, severity: 'warning', subject: `topic ${name}`, message, advice })
       const again = `after the upgrade, check its rows with bayou derive alter ${name} --dry-run, and go on with bayou derive alter ${name}`
       if (typeof outcome === 'string') {
         const unless = outcome.includes('AT TIME ZONE') ? " It goes on if the source's newest records have a zone there." : ''

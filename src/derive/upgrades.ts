@@ -19,7 +19,13 @@ import { sqlTypesOf } from '../topics/row-fields.ts'
 const SAMPLE_RECORDS = 10_000
 
 /** Returns the plan that it has stored. Throws StopError if the results would change. */
-export async function upgrade(broker: Broker, topic: TopicRecord, sources: readonly TopicRecord[], owner: Asking, run: RunJob): Promise<Plan> {
+export async function upgrade(
+  broker: Broker,
+  topic: TopicRecord,
+  sources: readonly TopicRecord[],
+  owner: Asking,
+  run: RunJob,
+): Promise<Plan> {
   const [derivation, known]: [NonNullable<TopicRecord['derivation']>, KnownSource[]] = [topic.derivation!, []]
   const before = planOf(derivation)
   for (const [at, source] of before.sources.entries()) {
@@ -27,14 +33,27 @@ export async function upgrade(broker: Broker, topic: TopicRecord, sources: reado
     known.push({ schemas: await schemasOf(source.schemaIds, broker.engine.layouts), sampled })
   }
   const plan = await run(job => upgraded(job, derivation, known))
-  if (typeof plan === 'string') throw new StopError(`an earlier release has set it up, and ${plan}. To go on, run: bayou derive alter ${topic.name}`)
+  if (typeof plan === 'string')
+    throw new StopError(`an earlier release has set it up, and ${plan}. To go on, run: bayou derive alter ${topic.name}`)
   await changeDerivation(broker, topic, current => (current.plan === derivation.plan ? { ...current, plan: planText(plan) } : current))
   return plan
 }
 
-async function sampledColumns({ config, engine, env, schemas }: Broker, source: TopicRecord, { configs }: SourcePlan, owner: Asking): Promise<readonly ValueField[]> {
+async function sampledColumns(
+  { config, engine, env, schemas }: Broker,
+  source: TopicRecord,
+  { configs }: SourcePlan,
+  owner: Asking,
+): Promise<readonly ValueField[]> {
   const values = { ...valuesConfigOf(configs, config), sqlTypes: sqlTypesOf(source) }
-  const context = { ...owner, hold: uncounted, random: () => env.random(), recordJobs: engine.recordJobs, decoding: null, isWriting: () => false }
+  const context = {
+    ...owner,
+    hold: uncounted,
+    random: () => env.random(),
+    recordJobs: engine.recordJobs,
+    decoding: null,
+    isWriting: () => false,
+  }
   const { batch } = await sampleOf(source.name, { recordsMax: SAMPLE_RECORDS, subject: values.subject }, schemas, context)
   return batch === null ? [] : valueFieldsOf(await engine.typing.columnsOf({ topic: source.name, config: values, table: null }, [batch]))
 }

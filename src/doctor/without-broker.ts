@@ -79,7 +79,12 @@ export async function examineStore(
   return ordered(findings)
 }
 
-async function checkContent(store: ObjectStore, env: Env, onProgress: (text: string) => void, { files, checkPlans }: StoreExamination): Promise<Finding[]> {
+async function checkContent(
+  store: ObjectStore,
+  env: Env,
+  onProgress: (text: string) => void,
+  { files, checkPlans }: StoreExamination,
+): Promise<Finding[]> {
   const [id, subject] = ['store.journal', 'store']
   if ((await store.list(journalPrefix, { limit: 1 })).length === 0)
     return [{ id, severity: 'info', subject, message: 'No broker has used this store yet.', advice: null }]

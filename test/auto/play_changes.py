@@ -1,7 +1,8 @@
 """Plays histories of schemas against a broker, and compares derived topics, SQL and delta-rs with what fastavro and Google's library read.
 
 play_changes.py BOOTSTRAP HTTP STORE FIRST_SEED SEEDS HISTORIES. Each seed is a topic whose schema has so many histories side by side, so
-they share their records and queries. A query is set at each version. Differences go to stderr, and make the exit code 1.
+they share their records and queries. A query is set at each version. Each record contains itself once more in a recursive field. Half of
+the topics have a subject for each type of event, and also get a type with the same simple name. Differences go to stderr, and make the exit code 1.
 """
 import base64
 import collections
@@ -18,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 import deltalake
 from cluster_client import ask, call, consumed, post, producer, store
-from schema_changes import VERSIONS, AvroChanges, Proto2Changes, ProtobufChanges, Unresolved, members_of, shown, types_in
+from schema_changes import VERSIONS, AvroChanges, Proto2Changes, ProtobufChanges, Unresolved, is_struct, members_of, shown, types_in, values_of
 
 first_seed, seeds, size = map(int, sys.argv[4:])
 KINDS = [(AvroChanges, "BACKWARD"), (ProtobufChanges, "BACKWARD"), (AvroChanges, "FORWARD"), (ProtobufChanges, "BACKWARD"), (AvroChanges, "BACKWARD"), (Proto2Changes, "BACKWARD")]
@@ -37,6 +38,17 @@ def value_at(value, path):
     return value if value is None or not path else value_at(value.get(path[0]), path[1:])
 
 
+def has_other_column(type, value):
+    """Whether a value of a table has something in a member that its type lacks."""
+    inner = type if is_struct(type) else values_of(type)[0]
+    if value is None:
+        return False
+    if "item" in inner:
+        return any(has_other_column(inner["item"], item) for item in (dict(value).values() if inner["kind"] == "map" else value))
+    members = dict(members_of(type))
+    return isinstance(value, dict) and any(has_other_column(members[name], one) if name in members else one is not None for name, one in value.items())
+
+
 def seen(type, value, *how):
     try:
         return shown(type, value, *how)
@@ -49,8 +61,12 @@ class Topic:
         self.name, self.random = f"t{seed}", random.Random(seed)
         self.format, self.level = KINDS[seed % len(KINDS)]
         self.histories = [self.format(random.Random(f"{seed} {at}"), 1 + 300 * at, self.level == "FORWARD") for at in range(size)]
+        # From this version on, there are records of the namesake. With Avro, the topic's subject may also list both types.
+        self.namesake_from = self.random.randrange(VERSIONS) if (seed + seed // len(KINDS)) % 2 else None
+        self.subject = f"{self.name}-value" if self.namesake_from is None else f"{self.name}-Root"
+        self.lists_types = self.namesake_from is not None and self.format is AvroChanges and self.random.random() < 0.6
         # From this version on, the record is one of several types of events.
-        may_be_union = self.format is AvroChanges and self.level == "BACKWARD"
+        may_be_union = self.format is AvroChanges and self.level == "BACKWARD" and self.namesake_from is None
         self.union_from = self.random.randint(1, 2 * VERSIONS) if may_be_union else VERSIONS
         self.ids, self.records, self.queries = [], [], []
 
@@ -75,14 +91,22 @@ class Topic:
                 continue
         return data
 
+    def register(self, subject, schema):
+        return post(f"/subjects/{subject}/versions", {"schemaType": self.format.schema_type, "schema": schema})["id"]
+
+    def send(self, schema_id, version, parts, data):
+        self.records.append(Record(version, parts, struct.pack(">bI", 0, schema_id) + data))
+        producer.produce(self.name, self.records[-1].data)
+
     def produce(self, newest):
         for at in range(10):
             version = newest if at < 8 else self.random.randint(0, newest)
             free = self.random.sample(self.histories, min(size, 5) if at % 2 else 0)
             parts = [self.part(history, version, history in free) for history in self.histories]
-            head = struct.pack(">bI", 0, self.ids[version]) + self.format.head(len(self.records), version >= self.union_from)
-            self.records.append(Record(version, parts, head + b"".join(parts)))
-            producer.produce(self.name, self.records[-1].data)
+            self.send(self.ids[version], version, parts, self.format.message(len(self.records), b"".join(parts), version >= self.union_from))
+        if self.namesake_from is not None and newest >= self.namesake_from:
+            schema, data = self.format.namesake(self.histories, len(self.records))
+            self.send(self.register(f"{self.name}-other.Root", schema), None, None, data)
         assert producer.flush(120) == 0
 
     def derive(self, version):
@@ -94,8 +118,8 @@ class Topic:
                 is_typed = len(path) == 1 and history.fits_expressions(version)
                 columns += [(sql, history, path, type) for sql in [field, f"coalesce({field}, NULL)"][: 1 + is_typed]]
         items = ", ".join(f"{sql} AS c{at}" for at, (sql, *_) in enumerate(columns))
-        sql = f"SELECT {'.'.join((*root, 'id'))} AS id, {items} FROM {self.name}"
-        query = {"name": f"{self.name}-{version}", "sql": sql, "configs": {"bayou.value.format": "bytes"}}
+        sql = f"SELECT {'.'.join((*root, 'id'))} AS id, {'.'.join((*root, 'parent'))} AS parent, card::VARCHAR AS card, {items} FROM {self.name}"
+        query = {"name": f"{self.name}-{version}", "sql": sql, "onError": "list", "configs": {"bayou.value.format": "bytes"}}
         try:
             post("/api/v1/derived-topics", query)
         except AssertionError:
@@ -107,16 +131,23 @@ class Topic:
 
     def play(self):
         post("/api/v1/topics", {"name": self.name, "partitions": 1, "configs": {"bayou.value.format": "auto"}})
-        call("PUT", f"/config/{self.name}-value", {"compatibility": self.level})
+        call("PUT", f"/config/{self.name}-value", {"compatibility": "NONE"})
+        call("PUT", f"/config/{self.subject}", {"compatibility": self.level})
         for version in range(VERSIONS):
             schema = self.format.schema(self.histories, version, version >= self.union_from)
-            self.ids.append(post(f"/subjects/{self.name}-value/versions", {"schemaType": self.format.schema_type, "schema": schema})["id"])
-            for step in self.random.sample([self.produce, self.derive], 2):
+            self.ids.append(self.register(self.subject, schema))
+            if self.lists_types:
+                self.register(f"{self.name}-value", f"[{schema}, {self.format.namesake(self.histories, 0)[0]}]")
+            # Only records lead to the subject of their type.
+            steps = [self.produce, self.derive]
+            for step in steps if version == 0 and self.namesake_from is not None else self.random.sample(steps, 2):
                 step(version)
         for version in range(VERSIONS):
             self.check_derived(version)
         self.check_table()
         counts["histories"] += size
+        counts["histories beside a namesake"] += size * (self.namesake_from is not None)
+        counts["histories with a union subject"] += size * self.lists_types
         changes.update(f"{self.format.schema_type} {name}" for history in self.histories for name in history.made)
 
     def has_member(self, version, name):
@@ -135,6 +166,10 @@ class Topic:
         call("DELETE", f"/api/v1/topics/{name}")
         for id, record in enumerate(self.records):
             where, wanted = f"query of version {known}, record {id} of version {record.version}", {}
+            if record.version is None:
+                if (got := {key: value for key, value in rows.get(id, {}).items() if value is not None}) != {"id": id, "card": "4000"}:
+                    self.differs(None, f"{where}: the namesake is {got}")
+                continue
             for history in self.histories:
                 try:
                     wanted[history] = self.read(history, record, known)
@@ -151,8 +186,10 @@ class Topic:
                 continue
             for at, (sql, history, path, type) in enumerate(self.queries[known]):
                 counts["derived values"] += 1
-                if history in wanted and seen(type, rows[id][f"c{at}"], base64.b64decode) != value_at(wanted[history], path):
-                    self.differs(history, f"{where}: {sql} is {rows[id][f'c{at}']!r}, not {value_at(wanted[history], path)!r}")
+                in_parent = {f"parent.{sql}": rows[id]["parent"].get(path[0])} if len(path) == 1 else {}
+                for what, got in {sql: rows[id][f"c{at}"], **in_parent}.items():
+                    if history in wanted and seen(type, got, base64.b64decode) != value_at(wanted[history], path):
+                        self.differs(history, f"{where}: {what} is {got!r}, not {value_at(wanted[history], path)!r}")
 
     def select(self, items):
         answer = post("/api/v1/sql", {"sql": f"SELECT {items} FROM {self.name}", "limit": 1000, "allowIncomplete": True})
@@ -173,14 +210,19 @@ class Topic:
             wrong = {}
             for reader, row in [(reader, row) for reader, rows in readers.items() for row in rows]:
                 try:
-                    wanted = self.read(history, self.records[row["offset"]], VERSIONS - 1, "table")
+                    record, absent = self.records[row["offset"]], collections.defaultdict(lambda: None)
+                    wanted = absent if record.version is None else self.read(history, record, VERSIONS - 1, "table")
                 except Unresolved:
                     continue
                 for name, type in members_of(history.versions[-1]):
                     counts["table values"] += 1
                     if seen(type, got := value_at(row, (*root, name))) != wanted[name]:
                         # Only a record that has lost its last field, or a union that has lost branches, may be in another column.
-                        may_move = history.has_emptied(name) or history.has_narrowed(name, self.records[row["offset"]].version)
+                        may_move = record.version is not None and (history.has_emptied(name) or history.has_narrowed(name, record.version))
+                        # SQL lacks nothing if the other column is within the one that is selected.
+                        if may_move and has_other_column(type, got):
+                            counts["in another column of the same struct"] += 1
+                            continue
                         wrong.setdefault((name, may_move), f"{reader}, record {row['offset']}: {name} is {got!r}, not {wanted[name]!r}")
             for (name, may_move), text in wrong.items():
                 if not may_move:

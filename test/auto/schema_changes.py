@@ -17,11 +17,17 @@ import fastavro
 from schema_histories import Avro, Protobuf, normal
 
 VERSIONS = 4
+# The number of the recursive Protobuf field, which is above those of all histories.
+PARENT = 500_000
 NUMBERS = ["int", "long", "float", "double"]
 
 
 class Unresolved(Exception):
     """A consumer with this schema cannot read the value."""
+
+
+def varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
 def inner_types(type):
@@ -408,14 +414,24 @@ class AvroChanges(Changes, Avro):
     @staticmethod
     def schema(histories, version, as_union):
         fields = [field for history in histories for field in history.avro(history.versions[version])["fields"]]
-        root = {"type": "record", "name": "Root", "fields": [{"name": "id", "type": "int"}, *fields]}
+        root = {"type": "record", "name": "Root", "fields": [{"name": "id", "type": "int"}, *fields, {"name": "parent", "type": ["null", "Root"]}]}
         return json.dumps([root, {"type": "record", "name": "Other", "fields": [{"name": "n", "type": "int"}]}] if as_union else root)
 
     @staticmethod
-    def head(id, as_union):
+    def message(id, body, as_union):
+        """Its parent has the same fields, and no parent."""
         out = io.BytesIO()
         fastavro.schemaless_writer(out, "int", id)
-        return b"\0" * as_union + out.getvalue()
+        own = out.getvalue() + body
+        return b"\0" * as_union + own + b"\2" + own + b"\0"
+
+    @staticmethod
+    def namesake(histories, id):
+        """The schema and a message of another type of event, which a reader of `Root` would take for one of its own."""
+        card = {"name": "card", "type": "string", "aliases": [field["name"] for field in histories[0].versions[0]["fields"]]}
+        schema, out = {"type": "record", "name": "other.Root", "fields": [{"name": "id", "type": "int"}, card]}, io.BytesIO()
+        fastavro.schemaless_writer(out, schema, {"id": id, "card": "4000"})
+        return json.dumps(schema), out.getvalue()
 
 
 class ProtobufChanges(Changes, Protobuf):
@@ -525,23 +541,45 @@ class ProtobufChanges(Changes, Protobuf):
         reader = self.reader(self.versions[known], self.versions[written], use)
         return reader, self.compiled(reader)
 
+    def has_several(self, known, written, message):
+        """Whether a repeated field has several values, of which a query would see only one."""
+        types = {field["number"]: field["type"] for field in known.get("fields", [])}
+        for field in written.get("fields", []):
+            type, own, value = types.get(field["number"]), field["type"], getattr(message, field["name"])
+            values = list(value.values() if own["kind"] == "map" else value) if "item" in own else [value]
+            if type and "item" not in type and len(values) > 1:
+                return True
+            if type and any(self.has_several(type.get("item", type), own.get("item", own), one) for one in values):
+                return True
+        return False
+
     def read(self, data, written, known, use):
+        if use != "table" and self.has_several(self.versions[known], self.versions[written], self.class_of(written).FromString(data)):
+            raise Unresolved
         reader, message = self.parsed_reader(written, known, use)
         return shown(self.versions[known], self.plain(reader, message.FromString(data)))
 
     @classmethod
     def schema(cls, histories, version, _):
         fields = [line for history in histories for line in history.field_lines(history.versions[version])]
-        declared = {}
+        declared, label = {}, "optional " * (cls.syntax == "proto2")
         # The registry refuses to remove a message, so each keeps its last declaration.
         for history in histories:
             for root in history.versions[: version + 1]:
                 declared.update({name: text for name, text in history.declarations(root).items() if name != root["name"]})
-        return "\n".join([f'syntax = "{cls.syntax}";', "message Root {", "optional " * (cls.syntax == "proto2") + "int32 id = 1;", *fields, "}", *declared.values()])
+        return "\n".join([f'syntax = "{cls.syntax}";', "message Root {", f"{label}int32 id = 1;", *fields, f"{label}Root parent = {PARENT};", "}", *declared.values()])
 
     @staticmethod
-    def head(id, _):
-        return bytes([0, 8, id & 127 | 128, id >> 7] if id > 127 else [0, 8, id])
+    def message(id, body, _):
+        own = b"\10" + varint(id) + body
+        return b"\0" + own + varint(PARENT << 3 | 2) + varint(len(own)) + own
+
+    @staticmethod
+    def namesake(histories, id):
+        numbers = [field["number"] for history in histories for field in history.versions[0]["fields"]]
+        fields = [f"string card{number if at else ''} = {number};" for at, number in enumerate(numbers)]
+        schema = " ".join(['syntax = "proto3"; package other; message Root { int32 id = 1;', *fields, "}"])
+        return schema, b"\0\10" + varint(id) + b"".join(varint(number << 3 | 2) + b"\0044000" for number in numbers)
 
 
 class Proto2Changes(ProtobufChanges):

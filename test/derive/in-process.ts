@@ -81,12 +81,26 @@ export async function compiled(
   }
   const shapes = await job.derive('compile', { sql, sources })
   const surveyedOf = ({ fields, maps, mixed }) => ({ maps, mixed, hasEnvelopes: hasEnvelopes(fields) })
-  const plans = shapes.sources.map((shape, at) => ({ ...shape, configs: {}, schemaIds: idsOf(names[at]!), surveyed: surveyedOf(sources[at]) }))
+  const plans = shapes.sources.map((shape, at) => ({
+    ...shape,
+    configs: {},
+    schemaIds: idsOf(names[at]!),
+    surveyed: surveyedOf(sources[at]),
+  }))
   const plan = read({ plan: planText({ v: planFormat, ...shapes, ...shapes.findings, sources: plans }) })
   /** Compiles the query again from what its plan has stored, as a later release does. `changes` make it the plan of another release. */
   const upgrade = (changes: object = { compiler: 0 }) => {
-    const derivation = { sql, plan: planText({ ...plan, rules: { deleting: [] }, ...changes }), revision: 0, sources: names.map(name => ({ name })) }
-    return upgraded(job, derivation, plan.sources.map(({ schemaIds }) => ({ schemas: schemaIds.map(id => schemas[id - FIRST_ID]?.schema ?? 'json'), sampled: [] })))
+    const derivation = {
+      sql,
+      plan: planText({ ...plan, rules: { deleting: [] }, ...changes }),
+      revision: 0,
+      sources: names.map(name => ({ name })),
+    }
+    return upgraded(
+      job,
+      derivation,
+      plan.sources.map(({ schemaIds }) => ({ schemas: schemaIds.map(id => schemas[id - FIRST_ID]?.schema ?? 'json'), sampled: [] })),
+    )
   }
   /** Runs one step over partition 0 of a source. A step that takes long ends early, and names the `next` record. */
   const step = async (values = samples[names[0]!]!, { source = 0, target = {}, from = 0, ...limits } = {}) => {

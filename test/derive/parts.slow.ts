@@ -129,7 +129,9 @@ test('uses of recursive parts', async t => {
 
   await t.test('plain bytes beside a part are no use of its bytes', async () => {
     const prefix = register('PROTOBUF', 'syntax = "proto3"; message W { B b = 1; } message B { bytes raw = 1; E e = 2; } message E {}')
-    const { run } = await compiled(job, 'SELECT coalesce(b, NULL) AS x FROM t', { t: [Buffer.concat([prefix, Buffer.from('0a050a01611200', 'hex')])] })
+    const { run } = await compiled(job, 'SELECT coalesce(b, NULL) AS x FROM t', {
+      t: [Buffer.concat([prefix, Buffer.from('0a050a01611200', 'hex')])],
+    })
     assert.deepEqual((await run()).values, ['{"x":{"raw":"YQ==","e":{}}}'])
   })
 

@@ -323,7 +323,8 @@ test('changes of the schema of a source', async t => {
     const [wide, narrow] = [orders(['null', card, cash])(1, 1, 'visa'), orders(['null', card])(2, 1, 'amex')]
     const outcomeOf = async (list: string) =>
       await (await compiled(job, `SELECT ${list} FROM t`, { t: [narrow, wide] })).upgrade({ compiler: undefined, mergesUnions: undefined })
-    for (const list of ['payment', "payment ->> 'brand' AS b", 'upper(payment.brand) AS b']) assert.match(await outcomeOf(list), /reads a union/, list)
+    for (const list of ['payment', "payment ->> 'brand' AS b", 'upper(payment.brand) AS b'])
+      assert.match(await outcomeOf(list), /reads a union/, list)
     assert.equal((await outcomeOf('id + 1 AS n')).compiler, 1)
   })
 

@@ -30,7 +30,9 @@ function unpacked(t: TestContext, release: Release, end: End) {
   const sites: Site[] = []
   const endAll = async (how: 'stop' | 'kill'): Promise<void> => {
     const ending = sites.splice(0).toReversed()
-    const errors = ending.flatMap(site => site.errors).filter(({ topic, reason }) => !(stoppedAfter(release).includes(topic) && /earlier release/.test(reason)))
+    const errors = ending
+      .flatMap(site => site.errors)
+      .filter(({ topic, reason }) => !(stoppedAfter(release).includes(topic) && /earlier release/.test(reason)))
     for (const site of ending) await site.end(how)
     assert.deepEqual(errors, [])
   }

@@ -37,7 +37,11 @@ export function layoutsAmong(schemas: readonly KnownSchema[]): Layout[] {
 }
 
 /** Adds the columns that records with these schemas would get. */
-export function withSchemaColumns(fields: readonly ValueField[], layouts: readonly Layout[], limits = { columnsMax: SCHEMA_COLUMNS_MAX }): readonly ValueField[] {
+export function withSchemaColumns(
+  fields: readonly ValueField[],
+  layouts: readonly Layout[],
+  limits = { columnsMax: SCHEMA_COLUMNS_MAX },
+): readonly ValueField[] {
   const columns = new ValueSchema(fields, [], { ...limits, widens: true })
   for (const layout of layouts) addColumns(layout, columns, columns.root)
   return columns.fields()

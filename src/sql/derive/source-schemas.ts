@@ -93,7 +93,11 @@ export class SourceSchemas {
     const [{ schemaIds: ids }, known]: [SourcePlan, Known[]] = [this.#plan, []]
     for (const [at, schema] of (await schemasOf(ids, this.#layouts)).entries())
       if (typeof schema !== 'string')
-        known.push({ ...(await this.#writerOf(ids[at]!, schema)), id: ids[at]!, layout: { ...withDeclaredTypes(schema), queried: 'older' } })
+        known.push({
+          ...(await this.#writerOf(ids[at]!, schema)),
+          id: ids[at]!,
+          layout: { ...withDeclaredTypes(schema), queried: 'older' },
+        })
     return known
   }
 

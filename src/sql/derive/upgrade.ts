@@ -61,7 +61,14 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
   if (compiled !== undefined && isDeepStrictEqual(resultsOf(compiled), resultsOf(plan))) {
     const { findings, sources: shapes, ...parts } = compiled
     // The members that a star keeps were learned from records, and stay as they are.
-    const pinned = plan.sources.map(({ configs, schemaIds, surveyed, stars, copies }, at) => ({ ...shapes[at]!, configs, schemaIds, surveyed, ...(stars && { stars }), ...(copies && { copies }) }))
+    const pinned = plan.sources.map(({ configs, schemaIds, surveyed, stars, copies }, at) => ({
+      ...shapes[at]!,
+      configs,
+      schemaIds,
+      surveyed,
+      ...(stars && { stars }),
+      ...(copies && { copies }),
+    }))
     return { mayDrop: findings.mayDrop, ...kept, ...parts, sources: pinned }
   }
   // Release 0.10.0 computes the same rows as this one. It only stored too little about some inputs, or took a query that is refused now.
@@ -89,6 +96,9 @@ function withField(fields: readonly ValueField[], path: readonly string[], type:
 
 /** The parts of a plan that determine its rows, as they are stored. */
 function resultsOf({ statement, members, computed, columns, sets, sources }: Compiled & { sources: readonly SourceShape[] }): unknown {
-  const read = sources.map(({ texts, copies }) => [texts, copies?.map(({ member, path, listDepth, lists }) => [member, path, listDepth, lists])])
+  const read = sources.map(({ texts, copies }) => [
+    texts,
+    copies?.map(({ member, path, listDepth, lists }) => [member, path, listDepth, lists]),
+  ])
   return JSON.parse(JSON.stringify([statement, members, computed, columns, sets, read]))
 }

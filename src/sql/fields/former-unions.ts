@@ -146,7 +146,8 @@ async function readingsOf(schemas: readonly KnownSchema[]): Promise<Reading[]> {
 /** Whether releases before 0.10.0 may have given a query other values in these columns. They merged no branches, and wrapped a single one twice. */
 export async function hadOtherUnions(schemas: readonly KnownSchema[], fields: readonly ValueField[]): Promise<boolean> {
   const [readings, paths] = [await readingsOf(schemas), columnsOf(fields).map(column => column.fields)]
-  const isRead = ({ from, to }: Move): boolean => paths.some(path => [from, to].some(place => startsWith(path, place) || place.slice(0, -1).join() === path.join()))
+  const isRead = ({ from, to }: Move): boolean =>
+    paths.some(path => [from, to].some(place => startsWith(path, place) || place.slice(0, -1).join() === path.join()))
   const isSingle = (layout: KnownSchema, path: readonly string[]): boolean => {
     const group = typeof layout === 'string' ? null : groupAt(layout, path)
     return group?.[0] === 'union' && group[1].length === 1
@@ -178,6 +179,10 @@ export async function refuseFormerBranches(
       inLiterals.has(from.at(-1)!) && compiled.sources[at]!.texts?.some(text => text !== null && text.path[0] === from[0]) === true
     if (without?.findings.declared.length === compiled.findings.declared.length && !moves.some(isInPath)) continue
     const listed = [...new Set(moves.map(({ from, to }) => `${to.join('.')} for ${from.join('.')}`))].slice(0, 20).join(', ')
-    throw new SqlError('invalid', 'the query names a branch of a union that the newest schema lacks', `All records are read in its form. Write ${listed}.`)
+    throw new SqlError(
+      'invalid',
+      'the query names a branch of a union that the newest schema lacks',
+      `All records are read in its form. Write ${listed}.`,
+    )
   }
 }

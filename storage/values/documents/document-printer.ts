@@ -231,9 +231,7 @@ export abstract class DocumentPrinter {
     const written = new Map(fieldsIn(group, this.layout).map(field => [field[0], field]))
     return Array.from(new Set([...known.keys(), ...written.keys()]), (name, at) => {
       const [head, wanted] = [knownText(`${at === 0 ? '' : ','}${JSON.stringify(name)}:`), selection(name)]
-      const below = {         type: known.get(name),
-        selection: typeof wanted === 'boolean' ? undefined : wanted,
-      }
+      const below = { type: known.get(name), selection: typeof wanted === 'boolean' ? undefined : wanted }
       return { name, head, field: written.get(name), isWanted: wanted !== false, read: below }
     })
   }

@@ -33,7 +33,10 @@ export const filter: Scene<null> = {
   async goOn({ main, release }) {
     await pay(main, 1)
     if (stoppedAfter(release).includes('large'))
-      await main.api.call('PATCH /derived-topics/:topic', { topic: 'large', sql: 'SELECT key, * EXCLUDE (note) FROM transfers WHERE amount > 5' })
+      await main.api.call('PATCH /derived-topics/:topic', {
+        topic: 'large',
+        sql: 'SELECT key, * EXCLUDE (note) FROM transfers WHERE amount > 5',
+      })
     const rows = Object.entries({ 'large-0': 10, 'large-1': 11 })
     await main.expectTable('topics/large', PAYMENTS, rows)
     assert.deepEqual(

@@ -101,7 +101,11 @@ export const narrowedUnions: Scene<Record<string, unknown[]>> = {
 
     // A query that names a former branch is refused. Any other gets all records in the form of the newest schema.
     for (const [name, sql] of Object.entries({ ...ofBranches, path }))
-      await assert.rejects(main.derive(`new_${name}`, sql), { message: /names a branch of a union/, hint: /d\.x for d\.A\.x|d for d\.A/ }, name)
+      await assert.rejects(
+        main.derive(`new_${name}`, sql),
+        { message: /names a branch of a union/, hint: /d\.x for d\.A\.x|d for d\.A/ },
+        name,
+      )
     for (const name of Object.keys(running)) assert.deepEqual(await consumed(main.broker, `events_${name}`), notes[name]!.slice(0, 1), name)
     await main.command('derive alter events_plain')
     await sendEvent(main, 'events', restored)

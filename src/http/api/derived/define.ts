@@ -97,11 +97,7 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
     surveyed: { maps, mixed, hasEnvelopes: hasEnvelopes(fields) },
   }))
   const sqlTypes = rowFieldsOf(compiled) === null ? commonSqlTypes(inputs.map(({ fields }) => fields)) : []
-  const needed: Plan = {    v: planFormat,
-    ...compiled,
-    ...(sqlTypes.length > 0 && { sqlTypes }),
-    sources,
-  }
+  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')

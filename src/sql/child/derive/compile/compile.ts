@@ -231,11 +231,14 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
   const isComputed = ({ name }: Output): boolean => !passed.copies.every(all => all.some(copy => outputs[copy.member]!.name === name))
   const isMeant = ({ name }: Output): boolean => cuttingItemsIn(written).has(folded(name)) || /^(CAST|date_trunc|time_bucket)\(/.test(name)
   const inMicroseconds = uses.some((use, at) => use.hasNanos(shapes[at]!.fields))
-    ? (await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all)))).filter(one => isCut(one) && isComputed(one) && !isMeant(one))
+    ? (await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all)))).filter(
+        one => isCut(one) && isComputed(one) && !isMeant(one),
+      )
     : []
   const withFractions = shapes.map(shape => relationWith({ ...shape, fields: withDoubles(shape.fields) }, null))
   const reaches = (name: string): boolean => bound.rewriter.parts.reaches(name)
-  const hasBytes = ({ name, type }: Output): boolean => (isPart(name) ? /.BLOB/ : /BLOB/).test(type.toString()) && bound.rewriter.parts.passesBytes(name)
+  const hasBytes = ({ name, type }: Output): boolean =>
+    (isPart(name) ? /.BLOB/ : /BLOB/).test(type.toString()) && bound.rewriter.parts.passesBytes(name)
   const widened = await outputsWith(withFractions).catch(() => outputs)
   return {
     exposesBytes: outputs.filter(isComputed).some(hasBytes),

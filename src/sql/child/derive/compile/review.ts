@@ -21,7 +21,15 @@ export async function review(connection: DuckDBConnection, { sql, plan, today }:
     return { fields: asLocal(named, new Set(zoned), ''), own: [], paths: [] }
   })
   const convertedBy = async (select: string): Promise<string | undefined> =>
-    (await applicationsOf(connection, over(sources.map(shape => relationWith(shape, null)), select)))
+    (
+      await applicationsOf(
+        connection,
+        over(
+          sources.map(shape => relationWith(shape, null)),
+          select,
+        ),
+      )
+    )
       ?.flatMap(({ name, operands }) => (name === 'timezone' ? operands.map(operand => typeOf(operand).id) : []))
       .join()
   return { lostMask, shiftsTimes: (await convertedBy(statement)) !== (await convertedBy(withSourceTypes(local, local)(statement))) }
