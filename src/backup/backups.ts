@@ -1,6 +1,7 @@
 /** Creates, expires and restores backups, given the addresses of the stores. The operations throw BackupError and StoreError. */
 import { createBackup, forgetBackups } from '../../storage/backup/create.ts'
 import type { BackupOptions } from '../../storage/backup/create.ts'
+import type { ErasureSources } from '../../storage/backup/erasures.ts'
 import { BackupError } from '../../storage/backup/errors.ts'
 import { lacksFiles } from '../../storage/backup/lost-files.ts'
 import type { OnProgress } from '../../storage/backup/objects.ts'
@@ -149,16 +150,19 @@ export interface Restored extends RestoredErasures {
 }
 
 export interface RestoreRequest extends Choice {
-  /** The store of the cluster that was backed up. The restore repeats the erasures that it finds there. */
+  /** A store whose erasures the restore repeats. The store from which the backup was made is read anyway. */
   readonly erasuresFrom?: string | undefined
+  readonly allowsIncompleteErasures: boolean
   readonly topic?: TopicChoice | undefined
   readonly keepsRecords: boolean
   readonly onProgress: OnProgress
   readonly warn: (message: string) => void
 }
 
+type ErasureStores = ErasureSources['erasuresFrom']
+
 export async function restore(places: Places, url: string, request: RestoreRequest): Promise<Restored> {
-  const { topic, keepsRecords, onProgress, warn } = request
+  const { topic, keepsRecords, allowsIncompleteErasures, onProgress, warn } = request
   await using open = new AsyncDisposableStack()
   assertApart(places.target, url)
   const target = await openTarget(open, places)
@@ -170,20 +174,33 @@ export async function restore(places: Places, url: string, request: RestoreReque
   if (meant !== undefined) throw new BackupError(`${meant.key} ${meant.problem}`, 'Choose another backup with --id.')
   const backup = chosen(backups, request)
   for (const warning of backup.warnings) warn(warning)
-  const erasuresFrom = request.erasuresFrom === undefined ? [] : [await openOriginal(open, places, request.erasuresFrom, backup)]
-  const how = { target, backup, erasuresFrom, env, keepsRecords, onProgress, warn }
+  const named = request.erasuresFrom === undefined ? [] : [await openOriginal(open, places, request.erasuresFrom, backup)]
+  const how = { target, backup, env, keepsRecords, allowsIncompleteErasures, onProgress, warn }
+  const withOriginal = async (erasuresFrom: ErasureStores): Promise<Pick<ErasureSources, 'erasuresFrom' | 'originalProblem'>> => {
+    if (erasuresFrom.some(({ clusterId }) => clusterId === backup.clusterId)) return { erasuresFrom }
+    const address = await target.originalStore()
+    if (address === null) return { erasuresFrom, originalProblem: 'the backups do not name their original store' }
+    try {
+      const original = await openOriginal(open, places, address, backup)
+      return { erasuresFrom: [...erasuresFrom, original], originalProblem: `${address} no longer has the cluster ${backup.clusterId}` }
+    } catch (error) {
+      if (!(error instanceof StoreError || error instanceof BackupError)) throw error
+      return { erasuresFrom, originalProblem: `the original store cannot be read: ${error.message}` }
+    }
+  }
   const saved = await readSavedBackup(target, backup)
   if (topic === undefined) {
+    const [sources, checkpoints] = [await withOriginal(named), closed(open, new ThreadedCheckpointEngine(env.clock))]
     const store = closed(open, await openStore(url, env, { ...places.options, deadlineMs: REQUEST_MS }))
     const leftOut = { ...leftOutOf(saved, [...storedTopics(saved.state)]), groups: [] }
-    return { backup, schemas: [], leftOut, ...(await restoreCluster({ ...how, store })) }
+    return { backup, schemas: [], leftOut, ...(await restoreCluster({ ...how, ...sources, store, checkpoints })) }
   }
   const problem = topicNameProblem(topic.name) ?? reservedNameProblem(topic.name)
   if (problem !== null || isInternalTopic(topic.name)) throw new BackupError(problem ?? `${topic.name} is the name of an internal topic`)
   const { store, journal, checkpoints } = await openCluster(open, places, url, false)
   const clusterId = journal.state.clusterId!
-  erasuresFrom.push({ store, clusterId })
-  const { lane, original, ...restored } = await restoreTopic({ ...how, store }, journal, checkpoints, topic)
+  const sources = await withOriginal([...named, { store, clusterId }])
+  const { lane, original, ...restored } = await restoreTopic({ ...how, ...sources, store, checkpoints }, journal, topic)
   if (topic.skipsSchemas === true) warn('the schemas are not compared: ids in the records mean what they mean in this cluster')
   const [broker] = liveIncarnations(journal.state)
   await wake(broker?.endpoints ?? [])

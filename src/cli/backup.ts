@@ -39,6 +39,7 @@ interface Options {
   readonly keepRecords?: boolean
   readonly skipSchemas?: boolean
   readonly erasuresFrom?: string
+  readonly allowIncompleteErasures?: boolean
   readonly yes?: boolean
 }
 
@@ -98,8 +99,9 @@ export function backup(command: Command, cli: Cli): void {
       .option('--id <id>', 'restore the backup with this id')
       .option(
         '--erasures-from <path|url>',
-        "the original cluster's store, used to reapply erasures that are not yet recorded in any backup",
+        'also repeat the erasures of this store, such as the original store at a new address',
       )
+      .option('--allow-incomplete-erasures', 'restore even if later erasures cannot all be repeated, as when the original store is lost')
       .option('--topic <name>', 'restore only this topic')
       .option('--as <name>', 'with --topic: restore the topic under this name')
       .option('--skip-schemas', "with --topic: do not copy the topic's schemas or compare them with the cluster's")
@@ -183,7 +185,8 @@ async function restoreBackup({ places, options, terminal, onProgress, warn, show
   if (from === undefined && options.skipSchemas === true) throw usageError('--skip-schemas requires --topic')
   if (id !== undefined && at !== undefined) throw usageError('--id and --at cannot be used together')
   const topic = from === undefined ? undefined : { from, name: name!, skipsSchemas: options.skipSchemas }
-  const request = { id, atMs: at, erasuresFrom, topic, keepsRecords, onProgress, warn }
+  const allowsIncompleteErasures = options.allowIncompleteErasures === true
+  const request = { id, atMs: at, erasuresFrom, allowsIncompleteErasures, topic, keepsRecords, onProgress, warn }
   const { backup: used, clusterId, repeated, knownUntilMs, schemas, leftOut } = await restore(places, store, request)
   const erasures = repeated.map(one => ({ topic: one.topic, id: one.id, records: one.records, searches: (one.searches ?? []).length > 0 }))
   const lines = tellLeftOut(leftOut, name, warn)
@@ -200,8 +203,6 @@ async function restoreBackup({ places, options, terminal, onProgress, warn, show
           `The brokers will erase ${counted(one.records, 'record')} of ${one.topic} again${one.searches ? ", plus any that match the erasure's fingerprints" : ''}. To wait for this, run: ` +
             `bayou erase ${one.topic} --receipt ${one.id} --wait`,
         )
-      if (knownUntilMs !== null)
-        terminal.line(`Erasures after ${timeText(knownUntilMs)} are unknown without --erasures-from. If there were any, repeat them.`)
     },
   )
 }

@@ -6,7 +6,7 @@
 import { hash } from 'node:crypto'
 import { atOnce } from '../../storage/tasks/at-once.ts'
 import { currentTableOf } from '../../storage/current/location.ts'
-import { lossesOf } from '../../storage/current/losses.ts'
+import { lossesOf, lossStampOf } from '../../storage/current/losses.ts'
 import type { Loss } from '../../storage/current/losses.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
 import { readAncestry } from '../../storage/erasure/ancestry.ts'
@@ -171,6 +171,7 @@ export class DerivedErasures {
     const more = {
       earlier: source.earlier && wanted.earlier,
       revived,
+      lossStamp: lossStampOf(state, topic),
       named: namedIn(kept),
       ...(keys !== null && { keys: { topicId: keys.topicId, id: keys.id, below } }),
       ...(isCut && { isCut }),

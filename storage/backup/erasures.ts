@@ -1,12 +1,14 @@
 /**
  * Finds the erasures that a backup lacks, and combines them into one order for each topic, which the brokers carry out before they serve
- * the topic (ADR 68).
+ * the topic (ADR 68). If that may leave an erased record, the restore is refused.
  *
  * An *order* is the stored object that says what an erasure must remove, and its *receipt* records that it has ended. Topics that were
  * restored from one another are *relatives*. They form a *family*, which has the id of the original topic.
  */
 import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
+import { lossStampOf } from '../current/losses.ts'
+import { stateOf } from '../delta/table-state.ts'
 import type { Env } from '../env.ts'
 import { Ancestry, encodeNote } from '../erasure/ancestry.ts'
 import { decodeOrder, decodeReceipt, writeOrder } from '../erasure/documents.ts'
@@ -33,7 +35,9 @@ import {
 } from '../paths.ts'
 import type { CheckpointReader } from '../recovery/checkpoint-codec.ts'
 import type { Offset, TopicId, Uuid } from '../types.ts'
+import { BackupError } from './errors.ts'
 import { listAll } from './objects.ts'
+import type { BackupReader } from './reader.ts'
 import { unlessDamaged } from './target.ts'
 import type { BackupTarget, Contents, Manifest } from './target.ts'
 
@@ -42,6 +46,10 @@ export interface ErasureSources {
   readonly backup: Manifest
   /** Stores of clusters that may know of later erasures. */
   readonly erasuresFrom: readonly { readonly store: ObjectStore; readonly clusterId: string | null }[]
+  /** Why the store of the backup's cluster is not among them. */
+  readonly originalProblem?: string | undefined
+  /** If set, what cannot be repeated is a warning instead of a refusal. */
+  readonly allowsIncompleteErasures: boolean
   readonly env: Env
   readonly warn: (message: string) => void
 }
@@ -75,28 +83,31 @@ const LEFT = 'records which had left the topic between the backup and the erasur
 
 /** What a restore cannot repeat of an erasure, or not exactly. */
 const losses = {
-  condition: `selected by a condition, which is not stored. So the restore misses ${LEFT}. For those, repeat it`,
-  fingerprints: `repeated by offsets alone, for lack of fingerprints. That misses ${LEFT}, and appended rows without offsets. For those, repeat it`,
+  condition: `selected by a condition, which is not stored. So the restore misses ${LEFT}`,
+  fingerprints: `repeated by offsets alone, for lack of fingerprints. That misses ${LEFT}, and appended rows without offsets`,
   equals: 'repeated for appended rows by their key and value, so it also removes rows that equal an erased one',
-  offsets: 'not repeated in full, because it has the offsets of another cluster: repeat it by hand',
-  source:
-    'repeated by the origins of rows, because it was made in a source. That misses rows whose records had left the source before. For those, repeat it',
-  ancestor: 'not repeated, because it was made in a topic that this one is derived from, and has not reached this one: repeat it by hand',
-  mirror: 'not repeated, because it was made in a later topic of that name, such as the mirror copied anew: repeat it by hand',
+  offsets: 'not repeated in full, because it has the offsets of another cluster',
+  source: 'repeated by the origins of rows, because it was made in a source. That misses rows whose records had left the source before',
+  ancestor: 'not repeated, because it was made in a topic that this one is derived from, and has not reached this one',
+  mirror: 'not repeated, because it was made in a later topic of that name, such as the mirror copied anew',
 } as const
+
+/** The table of a topic in the backup. */
+interface SavedTable {
+  readonly lossStamp: string
+  /** Whether it has rows of other programs that have no offsets yet. */
+  readonly hasAppendedRows: boolean
+}
 
 type Lost = readonly [kind: keyof typeof losses, erasureId: Uuid]
 
-/** Reads the newest backup and `restore.erasuresFrom`. `topics`: those that are restored. Throws BackupError and StoreError. */
-export async function findLaterErasures(
-  restore: ErasureSources,
-  { contents, state, partitions }: { readonly contents: Contents; readonly state: JournalState; readonly partitions: CheckpointReader },
-  topics: readonly TopicRecord[],
-): Promise<LaterErasures> {
+/** Reads the newest backup and `restore.erasuresFrom`, and writes nothing. `topics`: those that are restored. Throws BackupError and StoreError. */
+export async function findLaterErasures(restore: ErasureSources, reader: BackupReader, topics: readonly TopicRecord[]): Promise<LaterErasures> {
+  const { contents, state, partitions } = reader.saved
   const { target, backup, erasuresFrom, env } = restore
   const { backups } = await target.list()
   const newest = await newestOf(restore, backups)
-  const known = new KnownErasures(restore, contents)
+  const known = new KnownErasures(restore, reader)
   await known.read(newest?.contents, state, topics)
   const restored = topics.filter(({ internal }) => !internal).map(topic => ({ topic, ends: endsOf(topic, partitions) }))
   const repetitions = new Map<TopicId, Repetition>()
@@ -105,6 +116,18 @@ export async function findLaterErasures(
     if (repetition !== null) repetitions.set(topic.id, repetition)
   }
   const isCurrent = erasuresFrom.some(({ clusterId }) => clusterId === backup.clusterId)
+  const knownUntilMs = isCurrent ? null : (newest ?? backup).atMs
+  if (knownUntilMs !== null) {
+    const problem = restore.originalProblem ?? 'the original store was not read'
+    known.gaps.unshift(`erasures after ${new Date(knownUntilMs).toJSON()} are unknown, because ${problem}`)
+  }
+  if (known.gaps.length > 0 && !restore.allowsIncompleteErasures)
+    throw new BackupError(
+      `nothing was restored, because later erasures cannot be repeated exactly:\n${known.gaps.map(gap => `- ${gap}`).join('\n')}`,
+      (isCurrent ? '' : 'If the original store has moved, name it with --erasures-from. ') +
+        'To restore anyway, add --allow-incomplete-erasures, and then repeat these erasures yourself.',
+    )
+  for (const gap of known.gaps) restore.warn(gap)
 
   const write: LaterErasures['write'] = async (store, clusterId, renamed = topic => topic) => {
     const atMs = Math.floor(env.clock.now())
@@ -135,12 +158,15 @@ export async function findLaterErasures(
     await atOnce(READS_AT_ONCE, orders, order => writeOrder(store, order))
     return orders
   }
-  return { repetitions, knownUntilMs: isCurrent ? null : (newest ?? backup).atMs, write }
+  return { repetitions, knownUntilMs, write }
 }
 
 /** The objects below `erasuresPrefix` in the backup and in all other sources of a restore. */
 class KnownErasures {
+  /** What `repetitionOf` has found that cannot be repeated, as sentences. */
+  readonly gaps: string[] = []
   readonly #restore: ErasureSources
+  readonly #reader: BackupReader
   readonly #contents: Contents
   readonly #inBackup: ReadonlySet<string>
   readonly #sources = new Map<string, () => Promise<Uint8Array | null>>()
@@ -162,8 +188,10 @@ class KnownErasures {
   /** Orders for topics that were created after the backup. They are read only if a mirror is restored. */
   #ofNewTopics: ErasureOrder[] = []
 
-  constructor(restore: ErasureSources, contents: Contents) {
+  constructor(restore: ErasureSources, reader: BackupReader) {
+    const { contents } = reader.saved
     this.#restore = restore
+    this.#reader = reader
     this.#contents = contents
     this.#inBackup = new Set(contents.objects.flatMap(({ key }) => (key.startsWith(erasuresPrefix) ? [key] : [])))
   }
@@ -204,12 +232,13 @@ class KnownErasures {
     if (topics.some(isMirror)) this.#ofNewTopics = await ordersOf(id => !isRelated(id) && storedTopic(state, id) === undefined)
   }
 
-  /** Null if the backup lacks no erasure of the topic. Warns of what cannot be repeated. */
+  /** Null if the backup lacks no erasure of the topic. */
   async repetitionOf(topic: TopicRecord, ends: readonly Offset[]): Promise<Repetition | null> {
-    const { backup, warn } = this.#restore
+    const { backup } = this.#restore
     const parts: Repetition[] = []
     const lost: Lost[] = []
     let version: number | undefined
+    let saved: SavedTable | undefined
     const nextVersion = (): number => (version ??= nextVersionOf(topic, this.#contents))
     for (const order of this.#orders.get(this.#lineage.familyOf(topic.id)) ?? []) {
       const relation = await this.#relationOf(order, topic)
@@ -231,16 +260,19 @@ class KnownErasures {
       for (const search of searches) await this.#keep(fingerprintsKey(search))
       const { positions } = (await this.#decode(erasureKey(order, 'found'), decodeOrder)) ?? order
       parts.push({ positions: intersection(positions, positionsBetween([], from)), searches })
-      if (hasFingerprints && order.condition !== 'key' && relation !== 'running') lost.push(['equals', id])
       if (relation === 'running' || (hasFingerprints && order.condition === 'key')) continue
-      lost.push([shared === null ? 'offsets' : hasFingerprints || order.fingerprints === 'unneeded' ? 'condition' : 'fingerprints', id])
+      const { lossStamp, hasAppendedRows } = (saved ??= await this.#savedTable(topic))
+      const isOmitted = !hasFingerprints && order.fingerprints !== 'unneeded'
+      if (hasFingerprints && hasAppendedRows) lost.push(['equals', id])
+      if (shared === null) lost.push(['offsets', id])
+      else if (order.lossStamp !== lossStamp || (isOmitted && hasAppendedRows)) lost.push([isOmitted ? 'fingerprints' : 'condition', id])
     }
     const ofSources = await this.#ofSources(topic, lost)
     parts.push(...(await this.#ofLaterMirrors(topic, ends, lost)))
     for (const [loss, same] of Map.groupBy(lost, ([kind]) => kind)) {
       const ids = same.slice(0, IDS_NAMED_MAX).map(([, id]) => id)
       const more = same.length > ids.length ? ` and ${same.length - ids.length} more` : ''
-      warn(`${same.length === 1 ? 'the erasure' : 'each of the erasures'} ${ids.join(', ')}${more} of ${topic.name} is ${losses[loss]}`)
+      this.gaps.push(`${same.length === 1 ? 'the erasure' : 'each of the erasures'} ${ids.join(', ')}${more} of ${topic.name} is ${losses[loss]}`)
     }
     if (parts.length === 0 && ofSources === undefined) return null
     return {
@@ -248,6 +280,13 @@ class KnownErasures {
       searches: parts.flatMap(({ searches }) => searches),
       ...(ofSources !== undefined && { ofSources }),
     }
+  }
+
+  async #savedTable(topic: TopicRecord): Promise<SavedTable> {
+    const snapshot = await this.#reader.tableOf(topic)
+    if (snapshot === null) return { lossStamp: '', hasAppendedRows: false }
+    const state = stateOf({ location: topic.location, snapshot })
+    return { lossStamp: lossStampOf(state, topic), hasAppendedRows: state.files.some(file => file.range.kind === 'none' || (file.nullOffsets ?? 0) > 0) }
   }
 
   /** The later erasures in the ancestors of a topic that have left no order for it. Only those in its sources can be repeated. */
@@ -268,12 +307,12 @@ class KnownErasures {
           if (positions === null) others.set(requestOf(order), order.id)
           else {
             erased.push(positions)
+            if (order.lossStamp !== '' && !repeated.has(order.id)) lost.push(['source', order.id])
             repeated.add(order.id)
           }
         }
       if (erased.length > 0) origins.set(source, union(erased))
     }
-    for (const id of repeated) lost.push(['source', id])
     for (const id of others.values()) lost.push(['ancestor', id])
     return repeated.size === 0 ? undefined : { ids: [...repeated], origins }
   }

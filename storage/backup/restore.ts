@@ -7,7 +7,6 @@ import { encodeCommit } from '../delta/actions.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { loadTable, withoutColumnStats } from '../delta/load.ts'
 import { guidOf, topicIdProperty } from '../delta/schema.ts'
-import type { Env } from '../env.ts'
 import type { ErasureOrder } from '../erasure/documents.ts'
 import { clusterLevel } from '../journal/cluster-changes.ts'
 import { bundlesOf, liveIncarnations, noLeader } from '../journal/cluster-state.ts'
@@ -51,10 +50,9 @@ import { BackupError } from './errors.ts'
 import { eachObject, listAll } from './objects.ts'
 import type { OnProgress } from './objects.ts'
 import { BackupReader, readSavedBackup } from './reader.ts'
-import type { SavedBackup } from './reader.ts'
 import { bringSchemas } from './schemas.ts'
 import type { AddedSchema } from './schemas.ts'
-import type { BackupTarget, Contents, Manifest, ObjectCopy } from './target.ts'
+import type { Contents, ObjectCopy } from './target.ts'
 
 /** The original cluster may have kept running after the backup, so a restored one skips the leader epochs and producer ids used since. */
 const EPOCHS_SKIPPED = 1_000_000
@@ -65,15 +63,12 @@ const RESTORING_BROKER = 2 ** 31 - 1
 const RESTORING_BROKERS = 2 ** 20
 const APPENDS_MAX = 20
 
-export interface Restore extends Pick<ErasureSources, 'erasuresFrom'> {
-  readonly target: BackupTarget
-  readonly backup: Manifest
+export interface Restore extends ErasureSources {
   readonly store: ObjectStore
-  readonly env: Env
+  readonly checkpoints: CheckpointEngine
   /** The topics get no retention. */
   readonly keepsRecords: boolean
   readonly onProgress: OnProgress
-  readonly warn: (message: string) => void
 }
 
 /** Recognizes a lane by its broker id alone, because a restore writes its lane before the journal entry that names it. */
@@ -89,7 +84,8 @@ export interface RestoredErasures extends Pick<LaterErasures, 'knownUntilMs'> {
 /** Restores into an empty store, or resumes an interrupted restore of the same backup. Throws BackupError, StoreError. */
 export async function restoreCluster(restore: Restore): Promise<RestoredErasures & { readonly clusterId: string }> {
   const { target, backup, store, env } = restore
-  const { contents, state: old, partitions } = await readBackup(restore)
+  const reader = await readBackup(restore)
+  const { contents, state: old, partitions } = reader.saved
   const version = old.version + EPOCHS_SKIPPED
   const mark = await store.get(restoreMarkKey)
   const begun = mark === null ? null : Buffer.from(mark).toString()
@@ -101,7 +97,7 @@ export async function restoreCluster(restore: Restore): Promise<RestoredErasures
       `${store.url} is not empty`,
       'A cluster is restored into an empty folder or prefix. --topic restores one topic into a cluster.',
     )
-  const later = await findLaterErasures(restore, { contents, state: old, partitions }, [...storedTopics(old)])
+  const later = await findLaterErasures(restore, reader, [...storedTopics(old)])
   warnOfRetention(restore, old.topics.values())
   for (const link of old.links.values()) restore.warn(linkWarning(link))
   // The object at `restoreMarkKey` marks a restore in progress. No broker starts on a store that has this object and no journal, so the
@@ -177,14 +173,13 @@ export interface TopicChoice {
 export async function restoreTopic(
   restore: Restore,
   journal: Journal,
-  checkpoints: CheckpointEngine,
   { from, name, skipsSchemas = false }: TopicChoice,
 ): Promise<RestoredErasures & { readonly lane: LaneId; readonly original: TopicRecord; readonly schemas: readonly AddedSchema[] }> {
   const { backup, store, env } = restore
-  const { contents, state: old, partitions } = await readBackup(restore)
+  const reader = await readBackup(restore)
+  const { contents, state: old, partitions } = reader.saved
   const original = topicByName(old, from) ?? [...old.softDeletedTopics.values()].findLast(deleted => deleted.deletion.name === from)
   if (original === undefined || original.internal) throw new BackupError(`the backup ${backup.id} has no topic ${from}`)
-  const later = await findLaterErasures(restore, { contents, state: old, partitions }, [original])
   const refusalOf = (state: JournalState): string | null => {
     const taken = state.topicNamesByCollisionKey.get(collisionKey(name))
     // A declared topic that is purged is created again at once.
@@ -195,7 +190,7 @@ export async function restoreTopic(
   }
   const refusal = refusalOf(journal.state)
   if (refusal !== null) throw new BackupError(refusal)
-  const reader = new BackupReader(restore.target, { contents, state: old, partitions }, env.clock, checkpoints)
+  const later = await findLaterErasures(restore, reader, [original])
   const schemas = skipsSchemas ? [] : await bringSchemas(restore, { reader, original, from, name, state: journal.state })
   warnOfRetention(restore, [{ ...original, name }])
   if (isMirror(original))
@@ -231,7 +226,7 @@ export async function restoreTopic(
     throw error
   }
   await copyBack(restore, moved).catch(giveUp)
-  if (moved.some(({ key }) => key.startsWith(deltaLogPrefix(location)))) await handOver(restore, checkpoints, original, topic)
+  if (moved.some(({ key }) => key.startsWith(deltaLogPrefix(location)))) await handOver(restore, original, topic)
   const repeated = await later.write(store, journal.state.clusterId!, () => topic).catch(giveUp)
 
   // The lane's incarnation is the version of the journal entry that creates the topic. So the lane is written again if another entry takes
@@ -271,9 +266,10 @@ function begunOf({ id, topicId, records, searches = [] }: ErasureOrder): Pick<Ru
   return { id, topicId, ...((records > 0 || searches.length > 0) && { withholds: true }) }
 }
 
-async function readBackup({ target, backup, env, keepsRecords }: Restore): Promise<SavedBackup> {
+async function readBackup({ target, backup, env, keepsRecords, checkpoints }: Restore): Promise<BackupReader> {
   const saved = await readSavedBackup(target, backup)
-  return { ...saved, state: restoredState(saved.state, env.clock.now() - backup.atMs, keepsRecords) }
+  const state = restoredState(saved.state, env.clock.now() - backup.atMs, keepsRecords)
+  return new BackupReader(target, { ...saved, state }, env.clock, checkpoints)
 }
 
 function linkWarning({ name, forward }: LinkRecord): string {
@@ -339,7 +335,7 @@ async function writeLane(
 }
 
 /** Commits a table version that makes the copied table belong to the new topic. */
-async function handOver({ store, env, backup }: Restore, checkpoints: CheckpointEngine, from: TopicRecord, to: TopicRecord): Promise<void> {
+async function handOver({ store, env, backup, checkpoints }: Restore, from: TopicRecord, to: TopicRecord): Promise<void> {
   const { snapshot } = await loadTable(store, env.clock, to.location, checkpoints, withoutColumnStats)
   const { metadata, version } = snapshot
   const prefix = `bayou/${from.id}/`

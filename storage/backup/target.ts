@@ -164,6 +164,12 @@ export class BackupTarget {
     return target
   }
 
+  /** The address of the store from which the last backup was made. Null if the label is missing or damaged. */
+  async originalStore(): Promise<string | null> {
+    const bytes = await provingAbsence(this.store).get(LABEL_KEY)
+    return (bytes && labelOf(bytes)?.store) ?? null
+  }
+
   /** Returns the backups, oldest first. Reads every manifest. */
   async list(): Promise<{ readonly backups: Manifest[]; readonly damaged: UnknownBackup[] }> {
     return await this.#manifests(await this.ids())

@@ -6,6 +6,7 @@ import type { RetentionRule } from '../retention-rule.ts'
 import { hasPosition } from '../parquet/positions.ts'
 import type { Positions } from '../parquet/positions.ts'
 import type { Offset, TopicId } from '../types.ts'
+import { shortHash } from '../values/auto/marks.ts'
 import { Backlog } from './backlog.ts'
 import { hasAliases } from './key-ids.ts'
 import type { Facts } from './table-format.ts'
@@ -28,6 +29,19 @@ export function lossesOf(state: TableState, topic: Topic, erased: Positions): Lo
   if (state.editedAt > 0) losses.push('another program')
   if (state.lostAt > 0) losses.push('the loss of files')
   return losses
+}
+
+/**
+ * Returns a text that changes whenever records may have left the table, except by an erasure. It is empty if none ever has. A restore
+ * compares it to tell whether an erasure has seen all records of the backup.
+ */
+export function lossStampOf(state: TableState, topic: Topic): string {
+  const [startOf, restoredAt] = [tableStartsOf(state, topic), state.txns.get(restoredAppId(topic.id))]
+  const marks = partitionsOf(topic).flatMap(at => {
+    const [start, compacted = 0] = [notedStartOf(state, topic, at), state.txns.get(cleanAppId(topic.id, at, restoredAt))]
+    return start + compacted === 0 ? [] : [[at, start, startOf(at), compacted]]
+  })
+  return marks.length + state.editedAt + state.lostAt === 0 ? '' : shortHash([marks, state.editedAt, state.lostAt])
 }
 
 /** The log start of a partition when rows below it were last deleted. */

@@ -50,6 +50,8 @@ export interface ErasureOrder extends ErasureFacts {
   readonly searchedMs?: number
   /** `unneeded`: offsets are enough to find all its records. `omitted`: there would be too many fingerprints. */
   readonly fingerprints?: 'written' | 'unneeded' | 'omitted'
+  /** The `lossStampOf` the table in which the records were selected. Absent before release 0.11.0. */
+  readonly lossStamp?: string
   /** Set in a restore or a mirror, also without fingerprints to search for. The leader then writes a second order, which replaces this one. */
   readonly searches?: readonly FingerprintSearch[]
   /**
@@ -155,6 +157,7 @@ export function decodeOrder(bytes: Uint8Array, key: string): ErasureOrder {
     ...(fields.has('link') && { link: fields.string('link') }),
     ...(fields.has('searchedMs') && { searchedMs: fields.count('searchedMs') }),
     ...(fields.has('fingerprints') && { fingerprints: fields.oneOf('fingerprints', ['written', 'unneeded', 'omitted']) }),
+    ...(fields.has('lossStamp') && { lossStamp: fields.string('lossStamp') }),
     ...(fields.has('searches') && { searches: fields.list('searches', decodeSearch) }),
     ...(fields.has('gaps') && { gaps: fields.stringList('gaps') }),
     ...namedIn(fields),

@@ -69,8 +69,8 @@ function siteOf(run: Run, cluster: Cluster) {
       return (await cluster.kafka.consume({ topic, partition: 0 })).records.map(({ key }) => Buffer.from(key!).toString()).join()
     },
     backUp: () => command('backup', 'create', cluster.backups, '--store', cluster.store),
-    restore: (topic: string, into = cluster) =>
-      command('backup', 'restore', cluster.backups, '--store', into.store, '--topic', topic, '--erasures-from', cluster.store),
+    restore: (topic: string, into = cluster, ...flags: string[]) =>
+      command('backup', 'restore', cluster.backups, '--store', into.store, '--topic', topic, ...flags),
   }
 }
 
@@ -134,8 +134,9 @@ scene('a restore repeats the erasures in the sources of a topic before it is ser
   await site.purge('below')
   await site.purge('mails')
   await site.erase('users')
-  assert.match(await site.restore('below'), /of below is not repeated/)
-  assert.match(await site.restore('mails'), /of mails is repeated by the origins of rows/)
+  await assert.rejects(site.restore('below'), /of below is not repeated/)
+  assert.match(await site.restore('below', run.main, '--allow-incomplete-erasures'), /of below is not repeated/)
+  assert.doesNotMatch(await site.restore('mails'), /erasure/)
   assert.equal(await site.keys('mails'), 'bob,cat')
   const other = siteOf(run, await run.otherCluster())
   await site.restore('mails', other.cluster)

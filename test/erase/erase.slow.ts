@@ -233,8 +233,7 @@ describe('erasure', { concurrency: true }, () => {
     type Restored = { erasures: { topic: string; id: string; records: number }[]; erasuresKnownUntilMs: number | null }
     const counts = ({ erasures }: Restored) => Object.fromEntries(erasures.map(one => [one.topic, one.records]))
     const said = await output(variables, `backup restore ${target} --store ${blind} --id ${id}`)
-    assert.match(said, /2 records of gone[^]*Erasures after .* are unknown/)
-    assert.doesNotMatch(said, /of orders/)
+    for (const topic of ['gone', 'orders']) assert.match(said, new RegExp(`2 records of ${topic}`))
     const whole = await backup<Restored>(`restore ${target} --store ${copy} --id ${id} --erasures-from ${source}`)
     assert.deepEqual([counts(whole), whole.erasuresKnownUntilMs], [{ gone: 2, orders: 2 }, null])
     const single = await backup<Restored>(`restore ${target} --store ${source} --id ${id} --topic orders --as earlier`)

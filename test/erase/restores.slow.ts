@@ -55,7 +55,7 @@ for (const by of ['alice', /secret/])
     await restored.start()
     assert.equal((await restored.receipt(order!)).records, 1)
     assert.equal(await restored.records('people'), 'bob:1 carol:1 frank:1 alice:secret-1')
-    assert.equal(/selected by a condition/.test(restored.warnings.join()), by !== 'alice')
+    assert.doesNotMatch(restored.warnings.join(), /selected by a condition/)
     assert.equal(/also removes rows that equal/.test(restored.warnings.join()), by !== 'alice')
   })
 
@@ -137,11 +137,13 @@ simulated('a backup from the middle of an erasure, or of its repetition, loses t
 
 simulated('an erasure without fingerprints is repeated by its offsets, with a warning', async env => {
   const site = await new Site(env).start()
+  await site.send('people', 'carol:1')
   await site.send('people', 'alice:secret-1 bob:1')
   const backup = await site.backUp()
+  await expire(site, 1)
   const { id } = await site.erase('people', 'alice', true)
   await site.restoreTopic(backup, 'people', 'copy')
-  assert.equal(await site.records('copy'), 'bob:1')
+  assert.equal(await site.records('copy'), 'carol:1 bob:1')
   assert.match(site.warnings.join(), new RegExp(`the erasure ${id} of people is repeated by offsets alone`))
 })
 

@@ -158,7 +158,7 @@ export class Site {
   /** Returns the receipt of the erasure that the restore has begun, if any. */
   async restoreTopic(backup: Backup, from: string, name: string, ...erasuresFrom: Site[]) {
     const restore = this.#restoreOf(backup, [...erasuresFrom, this])
-    const [order] = (await restoreTopic(restore, this.broker.journal, new InlineCheckpointEngine(), { from, name })).repeated
+    const [order] = (await restoreTopic(restore, this.broker.journal, { from, name })).repeated
     await this.env.clock.sleep(10_000)
     return order && (await this.receipt(order))
   }
@@ -166,7 +166,9 @@ export class Site {
   #restoreOf(backup: Backup, sites: readonly Site[]) {
     const erasuresFrom = sites.map(({ store, clusterId }) => ({ store, clusterId }))
     const warn = (text: string) => void this.warnings.push(text)
-    return { ...backup, store: this.store, env: this.env, erasuresFrom, keepsRecords: false, onProgress: () => {}, warn }
+    // What would refuse the restore is then in `warnings`.
+    const how = { erasuresFrom, allowsIncompleteErasures: true, checkpoints: new InlineCheckpointEngine() }
+    return { ...backup, store: this.store, env: this.env, ...how, keepsRecords: false, onProgress: () => {}, warn }
   }
 
   async #table(name: string) {

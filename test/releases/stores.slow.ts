@@ -103,7 +103,7 @@ for (const release of releases) {
     if (isSince(release, '0.3.0')) {
       test('is restored from its backup', async t => {
         const { folder, expected, start } = unpacked(t, release, 'stopped')
-        await output({}, `backup restore ${backupsOf({ folder })} --store ${join(folder, 'restored')}`)
+        await output({}, `backup restore ${backupsOf({ folder })} --store ${join(folder, 'restored')} --allow-incomplete-erasures`)
         const restored = await start({ name: 'restored' })
         assert.deepEqual(await contentsOf(restored, [DOOMED]), expected.main)
       })

@@ -1,4 +1,5 @@
 /** Trees of derived topics below a topic. A row has the timestamp of its record, and its field `n`. */
+import { restoreAsAdvised } from './backups.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Derived, Topic } from '../model.ts'
 import { Violation } from '../run.ts'
@@ -117,7 +118,7 @@ async function restore(run: Run, { cluster, topic }: Held, which: number): Promi
   if (original === undefined || topic.derived.length > TREE_MAX) return
   const name = `derived${run.nextNumber()}`
   const flags = ['--store', cluster.store, '--id', backup!.id, '--topic', original.name, '--as', name]
-  const { code, said } = await run.command('backup', 'restore', cluster.backups, ...flags)
+  const { code, said } = await restoreAsAdvised(run, cluster.backups, ...flags)
   if (code !== 0) return run.refuse('restore', said)
   const isLossy = [...saved, ...topic.derived].some(one => one.isCompacted || (!one.isWhole && one.restored === undefined))
   const misses = /not repeated/.test(said) ? 'all' : !/had left/.test(said) ? 'none' : isLossy ? 'all' : 'after a loss'

@@ -1,4 +1,5 @@
 /** Operations that preview, begin and show erasures (docs/ERASE.md). The coordinator carries them out. */
+import { lossStampOf } from '../../../../storage/current/losses.ts'
 import { atOnce } from '../../../../storage/tasks/at-once.ts'
 import { unreachedCopies } from '../../../../storage/backup/erased-copies.ts'
 import { readAncestry } from '../../../../storage/erasure/ancestry.ts'
@@ -96,7 +97,8 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const searchedMs = Math.floor(env.clock.now())
       const fingerprints = await leaveFingerprints(facts, selection, { store, env, parquet: parts.parquet, signal: context.signal })
       const place = { clusterId: journal.state.clusterId!, ...(isMirror(topic) && { link: topic.mirror.link }) }
-      await writeOrder(store, { ...facts, ...place, ends, positions, earlier, revived, searchedMs, fingerprints, gaps: selection.gaps })
+      const lossStamp = lossStampOf(selection.state, topic)
+      await writeOrder(store, { ...facts, ...place, ends, positions, earlier, revived, searchedMs, fingerprints, lossStamp, gaps: selection.gaps })
       const outcome = await appendChange(journal, env.clock, state => {
         const reason = obstacleIn(state, topic)
         return reason === null ? beginning(facts) : { kind: 'refused' as const, reason }
