@@ -14,19 +14,15 @@ export function haltOf(topic: string, mirror: Mirror, { paused }: Pick<LinkRecor
   return paused && state !== 'promoted' ? `the link is paused, so nothing is copied. To resume: bayou link resume ${link}` : null
 }
 
-/**
- * Returns why a mirror that is still copying may differ from its source, or null. The causes: the source has compacted records before they
- * were copied, the mirror could not be compared with the source after an interruption, or the source's tables have older rows.
- */
+/** Returns why a mirror that is still copying may differ from its source, as when the source's tables have older rows, or null. */
 export function doubtOf(topic: string, mirror: Mirror): string | null {
   const { link, state, reason } = mirror
   if (state !== 'copying' || reason === undefined) return null
-  const isMendable = isOvertaken(mirror) || causeOf(mirror) === 'uncompared'
-  return `${reason}. ${isMendable ? `To copy it again from the start: bayou topics delete ${topic}. ` : ''}To accept the difference: bayou link restart ${link} ${topic}`
+  return `${reason}. ${mayDiffer(mirror) ? `To copy it again from the start: bayou topics delete ${topic}. ` : ''}To accept the difference: bayou link restart ${link} ${topic}`
 }
 
-export function isOvertaken(mirror: Mirror): boolean {
-  return causeOf(mirror) === 'overtaken'
+function mayDiffer(mirror: Mirror): boolean {
+  return causeOf(mirror) === 'overtaken' || causeOf(mirror) === 'uncompared'
 }
 
 /**
@@ -80,6 +76,7 @@ function remedyFor(topic: string, mirror: Mirror): string {
   const restart = `bayou link restart ${link} ${topic}`
   if (hasDiverged(mirror))
     return `To copy it again from the start: bayou topics delete ${topic}. To keep it as it is: bayou link promote ${link} ${topic} --force`
+  if (mayDiffer(mirror)) return `To copy it again from the start: bayou topics delete ${topic}. To accept the risk: ${restart} --skip-lost`
   if (causeOf(mirror) === 'schema-conflict')
     return `To continue without schemas: bayou link alter ${link} --schema-registry '', then ${restart}`
   return `To continue without these records: ${restart} --skip-lost`

@@ -35,11 +35,12 @@ export class ShareStarts {
 
   /**
    * Returns the group's start offset at the source, within `ANSWER_MS`. If the source fails, the group of a mirror has to wait (`unknown`).
-   * It does not wait (`none`) if the topic is promoted, or if the link may not describe the group.
+   * Where waiting cannot help, as after a promotion, it begins at the oldest record, so that it skips none.
    */
   async of(groupId: string, topic: LinkedTopic, partition: number): Promise<SourceStart> {
     const { env, link, log } = this.#context
-    if (isCutOff(link()) || hasDiverged(topic.mirror) || !matcherOf(link().groups)(groupId)) return 'none'
+    if (!matcherOf(link().groups)(groupId)) return 'none'
+    if (isCutOff(link()) || hasDiverged(topic.mirror)) return 0
     let mayWait = isMirror(topic)
     if (mayWait || env.clock.monotonic() >= this.#failure.untilMs) {
       try {
@@ -56,7 +57,7 @@ export class ShareStarts {
     const admitted = this.#logLimiter.admit('start')
     const fields = { group: groupId, topic: topic.name, reason: this.#failure.reason, ...admitted }
     if (admitted !== null) log.warn(fields, 'a link cannot find where a share group is at its source')
-    return mayWait ? 'unknown' : 'none'
+    return mayWait ? 'unknown' : 0
   }
 
   /** Null if the group has not read the partition there. Rejects with SourceError. */

@@ -25,16 +25,17 @@ type Configs = Readonly<Record<string, string>>
 
 const COLUMN = 'column:'
 const VERSION = 'version:'
+const ACCEPTED = 'bayou.attach.accept.version'
 
 /** Whether a topic with these configs shows the table of another program. */
 export function attaches(configs: Configs): boolean {
   return (configs['bayou.attach.table'] ?? '') !== ''
 }
 
-/** Returns the name of the first `bayou.attach.*` config that differs, if any. These configs are fixed when a topic is created. */
+/** Returns the name of the first `bayou.attach.*` config that differs, if any. These configs are fixed when a topic is created, except `ACCEPTED`. */
 export function changedAttachment(before: Configs, after: Configs): string | undefined {
   const names = new Set([...Object.keys(before), ...Object.keys(after)])
-  return [...names].find(name => name.startsWith('bayou.attach.') && (before[name] ?? '') !== (after[name] ?? ''))
+  return [...names].find(name => name.startsWith('bayou.attach.') && name !== ACCEPTED && (before[name] ?? '') !== (after[name] ?? ''))
 }
 
 export function attachConfigOf(configs: Configs): AttachConfig {
@@ -91,7 +92,10 @@ export class Attachments {
       epochOf,
       pollIntervalMs,
       matchRowsMax,
-      attachmentOf: ({ configs }) => attachmentOf(configs, this.placeOfAttached),
+      attachmentOf: ({ id, configs }) => ({
+        ...attachmentOf(configs, this.placeOfAttached),
+        acceptedVersion: () => Number(deps.journal.state.topics.get(id)?.configs[ACCEPTED] ?? -1),
+      }),
     })
   }
 

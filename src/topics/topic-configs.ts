@@ -400,6 +400,14 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     ),
     isKeyword: true,
   },
+  {
+    name: 'bayou.attach.accept.version',
+    type: 'long',
+    default: '-1',
+    check: long(-1n),
+    documentation:
+      'An attached topic stops before a change of its table that it cannot follow exactly. It goes on if the change begins at or below this table version.',
+  },
 ]
 
 const byName = new Map(topicConfigs.map(definition => [definition.name, definition]))

@@ -1,5 +1,6 @@
 /** The schemas with which appended rows become messages: the latest versions of the subjects of their topic. */
 import type { AddFile } from '../delta/actions.ts'
+import { StoreError } from '../objects/object-store.ts'
 import type { MessageSchema } from '../parquet/foreign/messages/row-messages.ts'
 import type { SchemaLayouts, SizedSchema } from '../schemas/schema-layouts.ts'
 import { messageLayout } from '../values/layout/layout.ts'
@@ -13,8 +14,6 @@ export interface RowSchemas {
   readonly key: MessageSchema | null
   /** Tags for the add actions of the files with these rows. */
   readonly tags: Readonly<Record<string, string>>
-  /** The subjects for which there is no usable schema, with the reason. */
-  readonly missing: Readonly<Record<string, string>>
 }
 
 type Layouts = Pick<SchemaLayouts, 'byRef' | 'latest'>
@@ -24,32 +23,32 @@ const idTags = { value: 'bayou.valueSchema', key: 'bayou.keySchema' } as const
 
 /**
  * Returns the schemas for the keys and values of a topic's appended rows. If `written` is given, returns those with which that file was
- * written. Waits for the registry; if it does not answer, the subject is listed in `missing` and nothing is thrown.
+ * written. Throws StoreError if the registry does not answer.
  */
 export async function rowSchemasOf({ name, config }: AppendedShard, layouts: Layouts, written?: AddFile): Promise<RowSchemas> {
   const { format, keyFormat, subject, message } = config.values ?? {}
   const tags: Record<string, string> = {}
-  const missing: Record<string, string> = {}
   const find = async (part: keyof typeof idTags, named?: string, wanted?: string): Promise<MessageSchema | null> => {
     const stated = written?.tags?.[idTags[part]]
     if (written !== undefined && stated === undefined) return null
     const asked = named ?? `${name}-${part}`
     const found = await (stated === undefined ? layouts.latest(asked) : layouts.byRef(Number(stated)))
+    if (found.schema === 'registry') throw new StoreError('unavailable', `the schema registry does not answer for ${asked}`)
     const id = stated === undefined ? found.id : Number(stated)
     const isAuto = (part === 'key' ? keyFormat : format) === 'auto'
     const known = isAuto && typeof found.schema !== 'string' ? (found.schema.declared ?? found.schema) : found.schema
     const schema = id === undefined ? null : messageSchemaOf(known, named === undefined ? id : null, wanted)
     // With `auto`, a topic needs no subject.
     if (found.schema === 'unknown-schema' && isAuto) return null
-    if (schema === null) missing[asked] = typeof found.schema === 'string' && found.schema !== 'json' ? found.schema : 'bad-schema'
-    else tags[idTags[part]] = String(id)
+    if (schema === null) return { schema: 'none', prefix: new Uint8Array(0) }
+    tags[idTags[part]] = String(id)
     return schema
   }
   const [value, key] = await Promise.all([
     hasSchemas(format) ? find('value', subject, message) : null,
     hasSchemas(keyFormat) ? find('key') : null,
   ])
-  return { value, key, tags, missing }
+  return { value, key, tags }
 }
 
 /** `id`: the schema id for the prefix of each message; null if messages have no prefix. */

@@ -61,7 +61,7 @@ export const SMALL_BYTES_MAX = 8 * 1024 * 1024
 const HELD_BYTES_MAX = 32 * 1024 * 1024
 /** A file is given up after so many failures for which the store is not responsible. */
 const FAILURES_MAX = 5
-/** After the store has denied access to a file `FAILURES_MAX` times, the file is skipped for this long. */
+/** After the store has denied access to a file `FAILURES_MAX` times, no rows are handed over for this long. */
 export const DENIED_PAUSE_MS = 60_000
 
 export class SourceFiles {
@@ -70,9 +70,6 @@ export class SourceFiles {
   readonly #denials = new WeakMap<TableFile, number>()
   /** Monotonic time at which a file was postponed. */
   readonly #deniedAt = new WeakMap<TableFile, number>()
-
-  /** The subjects that had no schema at the last hand-over, as JSON. */
-  #missing = '{}'
 
   constructor(deps: AppendedDependencies) {
     this.#deps = deps
@@ -104,9 +101,7 @@ export class SourceFiles {
       const sources = counted
         .filter(source => source !== null)
         .filter(source => (bytes += source.decodedBytes) <= SMALL_BYTES_MAX || source === counted[0])
-      if (sources.length === 0) continue
-      this.#warnOfMissing(shard, schemas)
-      return sources
+      if (sources.length > 0) return sources
     }
   }
 
@@ -135,7 +130,6 @@ export class SourceFiles {
     const before = new Snapshot()
     before.absorb({ adds: [appended] }, origin.version, origin)
     const schemas = await rowSchemasOf(shard, this.#deps.layouts, results[0])
-    if (Object.keys(schemas.missing).length > 0) throw new Error('the registry does not return the schema of the rows')
     const source = await this.#count(shard, before.file(appended.path)!, origin, new Map(), schemas)
     if (source === null) throw new Error('the file has no new rows')
     const ends = new Map<number, Offset>()
@@ -147,16 +141,6 @@ export class SourceFiles {
       if (add?.size !== bodyBytes(file.parquet!) || add.stats !== fileStats(file)) throw new Error('the topic or its settings have changed')
       await this.#deps.store.put(dataFileKey(shard.table.location, add)!, file.parquet!)
     }
-  }
-
-  #warnOfMissing(shard: AppendedShard, { missing }: RowSchemas): void {
-    const known = this.#missing
-    this.#missing = JSON.stringify(missing)
-    if (this.#missing !== known && Object.keys(missing).length > 0)
-      this.#deps.warn('rows that another program wrote become JSON, because there is no schema for them', {
-        topic: shard.name,
-        subjects: missing,
-      })
   }
 
   /** Finds the offset ranges of rewritten files. If that fails for a file, it is counted like a file with new rows. */
@@ -252,13 +236,6 @@ export class SourceFiles {
         nextOffsets,
         hasTemplates: hasTemplateColumn(shard.table.snapshot.metadata),
       })
-      const { misfits } = numbered
-      if (misfits.rows > 0)
-        this.#deps.warn('rows that another program wrote become JSON, because they do not fit their schema', {
-          topic: shard.name,
-          path: source.file.path,
-          ...misfits,
-        })
       nextOffsets = numbered.nextOffsets
       yield* numbered.files
     }
@@ -269,18 +246,17 @@ export class SourceFiles {
   }
 
   /**
-   * Rethrows `error`, unless the store keeps denying access to this file; then the file is postponed. The Delta log is read between the
-   * attempts, which shows that the store does not deny everything.
+   * Rethrows `error`. If the store keeps denying access to this file, it is postponed, and with it all later rows, which must not pass it.
+   * The Delta log is read between the attempts, which shows that the store does not deny everything.
    */
-  #postpone(shard: AppendedShard, file: TableFile, error: unknown): null {
+  #postpone(shard: AppendedShard, file: TableFile, error: unknown): never {
     if (!(error instanceof StoreError) || error.kind !== 'denied') throw error
     const denials = (this.#denials.get(file) ?? 0) + 1
     this.#denials.set(file, denials)
-    if (denials < FAILURES_MAX) throw error
-    this.#deniedAt.set(file, this.#deps.env.clock.monotonic())
-    const fields = { path: file.path, err: error }
-    if (denials === FAILURES_MAX) shard.table.report('a file that another program wrote may not be read; later rows pass it', fields)
-    return null
+    if (denials >= FAILURES_MAX) this.#deniedAt.set(file, this.#deps.env.clock.monotonic())
+    if (denials === FAILURES_MAX)
+      shard.table.report('a file that another program wrote may not be read; later appended rows wait for it', { path: file.path, err: error })
+    throw error
   }
 
   /** Runs `task`. Returns null if the file is given up, so that it does not block later files. The next start tries the file again. */
@@ -334,11 +310,13 @@ function candidatesOf(
     if (origin.kind === 'restored' || origin.kind === 'unknown' || repeating.has(key)) continue
     const file = snapshot.fileByKey(key)!
     if (origin.kind === 'rewritten' && hasOnlyRecords(shard, file, (ends ??= assignedEnds(shard, remote)))) pending.delete(key)
-    else if (!isPostponed(file)) {
+    else {
       candidates.splice(candidates.findLastIndex(([, { version }]) => version <= origin.version) + 1, 0, [file, origin])
       candidates.splice(FILES_MAX)
     }
   }
+  const postponed = candidates.findIndex(([file]) => isPostponed(file))
+  if (postponed >= 0) candidates.splice(postponed)
   let bytes = 0
   return candidates.filter(([file], i) => (bytes += file.objectBytes) <= SMALL_BYTES_MAX || i === 0)
 }

@@ -20,7 +20,7 @@ import type { Notice, Offset, TopicId } from '../types.ts'
 import { attachedNoticesOf } from './attached-notices.ts'
 import { OffsetLog } from './offset-log.ts'
 import type { OffsetChange, OffsetMap } from './offset-map.ts'
-import { RowNumbering } from './row-numbering.ts'
+import { InexactChangeError, RowNumbering } from './row-numbering.ts'
 import type { RowNumberingDependencies } from './row-numbering.ts'
 import { lacksMapping } from './source-schema.ts'
 import type { AttachConfig } from './source-schema.ts'
@@ -330,9 +330,14 @@ export class AttachedTable {
     const found = await this.#nextChange(source)
       .then(entryOf)
       .catch(async (error: unknown) => {
-        if (!(error instanceof DeltaError || isLasting(error)) || map.table === null) throw error
+        if (!(error instanceof DeltaError || error instanceof InexactChangeError || isLasting(error)) || map.table === null) throw error
         // A later commit may have removed the data that cannot be read.
         return await entryOf(await source.difference(map))
+      })
+      .catch((error: unknown) => {
+        if (!(error instanceof InexactChangeError)) throw error
+        const remedy = `bayou topics alter ${this.name} --config bayou.attach.accept.version=${Math.max(error.version, map.tableVersion + 1)}`
+        throw new DeltaError('unsupported', `the topic has stopped, to prevent this: ${error.message}. To go on anyway: ${remedy}`)
       })
     if (found === null) return false
     await source.assertNoneLost(found, found.entry)

@@ -41,6 +41,8 @@ export interface Attachment {
   readonly config: AttachConfig
   /** Opens the store of the table. Throws StoreError. */
   readonly open: () => Promise<TablePlace>
+  /** As in `RowNumberingDependencies`. */
+  readonly acceptedVersion?: () => number
 }
 
 const OPENED_AT_ONCE = 16
@@ -185,8 +187,8 @@ export class AttachedTopics {
   }
 
   #newTable(topic: TopicRecord): AttachedTable {
-    const { config, open } = this.#deps.attachmentOf(topic)
-    return new AttachedTable({ ...this.#deps, openSource: open, config, partitions: topic.partitions }, topic)
+    const { open, ...attachment } = this.#deps.attachmentOf(topic)
+    return new AttachedTable({ ...this.#deps, ...attachment, openSource: open, partitions: topic.partitions }, topic)
   }
 
   async #load(topic: TopicRecord, epoch: number): Promise<void> {

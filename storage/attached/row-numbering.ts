@@ -37,7 +37,18 @@ export interface RowNumberingDependencies {
   readonly partitions?: number
   /** Rows of a rewrite that are compared in one pass. */
   readonly matchRowsMax: number
+  /** The version of the table up to which changes are followed even if they cannot be compared. Default: none. */
+  readonly acceptedVersion?: (() => number) | undefined
   readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void
+}
+
+/** Following a change would give consumers rows twice, or leave out rows or tombstones. */
+export class InexactChangeError extends Error {
+  readonly version: TableVersion
+  constructor(message: string, version: TableVersion) {
+    super(message)
+    this.version = version
+  }
 }
 
 type CountedFile = AddedFile & { readonly rows: number }
@@ -57,6 +68,8 @@ export class RowNumbering {
   readonly #map: OffsetMap
   readonly #files = new SourceFiles()
   readonly #incidents: Incident[] = []
+  /** Whether the table was dropped and created again, so that no row can have moved. */
+  #isNewTable = false
 
   /** `location`: the folder of the topic. `map` must not change while this is in use. */
   constructor(deps: RowNumberingDependencies, location: string, place: TablePlace, map: OffsetMap) {
@@ -68,13 +81,14 @@ export class RowNumbering {
 
   /**
    * Writes the objects that the entry refers to, and returns the entry. Throws StoreError, DeltaError, ParquetFormatError, and
-   * FileGoneError if a file is deleted while it is read.
+   * FileGoneError if a file is deleted while it is read, and InexactChangeError.
    */
   async entryOf(change: SourceChange): Promise<OffsetChange> {
     const { config, env } = this.#deps
     const map = this.#map
     const { version, commitCrc, metadata, removed } = change
     const table = metadata === null ? null : describeTable(metadata, config, map.table, map.next)
+    this.#isNewTable = table !== null && table.id !== map.table?.id
     const added = await this.#mapAtOnce(change.added, async file => ({ ...file, rows: file.rows ?? (await this.#countRows(file)) }))
     const isCompared = removed.length > 0 && (added.length > 0 || config.key !== null)
     const isBeforeTopic = map.table === null && version < (config.fromVersion ?? 0)
@@ -121,7 +135,7 @@ export class RowNumbering {
   }
 
   /**
-   * Compares the rows before and after a rewrite. A damaged file must not stop the topic, especially not when it is removed from the table.
+   * Compares the rows before and after a rewrite. A damaged file counts as one that cannot be compared.
    */
   async #compared(change: SourceChange, added: readonly CountedFile[], shape: MessageShape): Promise<Numbered> {
     try {
@@ -231,7 +245,7 @@ export class RowNumbering {
 
   #reportUncompared(version: TableVersion, removed: readonly PlacedFile[], reason: string): void {
     const records = removed.filter(({ first }) => first !== NO_OFFSET)
-    if (records.length === 0) return
+    if (records.length === 0 || (this.#isNewTable && this.#deps.config.key === null)) return
     this.#report(
       'rewritten rows of an attached table cannot be compared: consumers may get them again, or miss some if they are within these offsets',
       {
@@ -243,8 +257,10 @@ export class RowNumbering {
     )
   }
 
-  /** Logs a warning, and stores it in the entry for the topic's status. */
-  #report(message: string, fields: Readonly<Record<string, unknown>>): void {
+  /** Throws InexactChangeError, unless the change is accepted. Then logs a warning, and stores it in the entry for the topic's status. */
+  #report(message: string, fields: Readonly<Record<string, unknown>> & { readonly version: TableVersion }): void {
+    if (this.#map.tableVersion >= (this.#deps.acceptedVersion?.() ?? -1))
+      throw new InexactChangeError(incidentOf(this.#deps.env.clock.now(), message, fields).text, fields.version)
     this.#deps.warn(message, { location: this.#place.location, ...fields })
     this.#incidents.push(incidentOf(this.#deps.env.clock.now(), message, fields))
   }

@@ -103,7 +103,7 @@ type Lost = readonly [kind: keyof typeof losses, erasureId: Uuid]
 
 /** Reads the newest backup and `restore.erasuresFrom`, and writes nothing. `topics`: those that are restored. Throws BackupError and StoreError. */
 export async function findLaterErasures(restore: ErasureSources, reader: BackupReader, topics: readonly TopicRecord[]): Promise<LaterErasures> {
-  const { contents, state, partitions } = reader.saved
+  const { state, partitions } = reader.saved
   const { target, backup, erasuresFrom, env } = restore
   const { backups } = await target.list()
   const newest = await newestOf(restore, backups)

@@ -64,6 +64,8 @@ export class ForeignFiles {
    * that, so the backfill must not wait for its next periodic check.
    */
   hasStaleRows = false
+  /** Version of the last commit since the checkpoint that may have updated columns of rows that are stored as bytes; -1 if there is none. */
+  bytesUpdatedAt = -1
   /** The last appended files that left the table. They return if the rewrite that took them is undone. */
   readonly #left = new Map<string, FileOrigin>()
   /** Appends whose rows claim offsets. */

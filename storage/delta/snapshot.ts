@@ -245,6 +245,12 @@ export class Snapshot implements SnapshotView {
     const isStale = this.#metadata === undefined ? null : stalenessOf(this.#metadata)
     let hasStaleRows = false
     if (isStale !== null) yield* eachInSteps(removes, remove => (hasStaleRows ||= isStale(this.liveFile(remove))))
+    // A backfill finds the updates of rows that are stored as bytes (`updated-rows.ts`).
+    const mayUpdate = isStale !== null && isEdit(commit) && commit.commitInfo?.operation !== 'DELETE' && copiesRows(commit)
+    yield* eachInSteps(mayUpdate ? removes : [], remove => {
+      if (this.liveFile(remove)?.hasOnlyColumns === false) this.foreign.bytesUpdatedAt = version
+    })
+    hasStaleRows ||= this.foreign.bytesUpdatedAt === version
     this.foreign.hasStaleRows ||= hasStaleRows
     yield* eachInSteps(hasStaleRows || commit.adds.length === 0 ? [] : removes, remove => {
       for (const mark of parseMarks(this.liveFile(remove)?.marks)) if (isLackMark(mark)) this.foreign.inheritedLacks.add(mark)
@@ -636,7 +642,7 @@ function tableFile(add: AddFile, stats: ReadStats, addedAt: number, columnStatsO
     isMisstated,
     hasUncheckedLevels: hasUncheckedLevels(add),
     marks: marksOfAdd(add, key),
-    hasOnlyColumns: !isOwnDataFile(key) && !hasValuesAsBytes(add.stats ?? ''),
+    hasOnlyColumns: !hasValuesAsBytes(add.stats ?? ''),
     current: add.tags?.[currentTag],
     deletionVector: add.deletionVector ?? null,
     addedAt,

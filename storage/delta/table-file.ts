@@ -60,7 +60,7 @@ export interface TableFile {
   readonly hasUncheckedLevels?: boolean | undefined
   /** How its rows were typed (`values/auto/marks.ts`). Empty if that is not known, and undefined for a file of Bayou without typed columns. */
   readonly marks?: string | undefined
-  /** A file of another program whose statistics say that no message is in `value`. */
+  /** Whether the statistics say that no message is in `value`. */
   readonly hasOnlyColumns?: boolean | undefined
   /** The value of the file's `currentTag`. */
   readonly current?: string | undefined

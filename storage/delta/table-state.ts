@@ -47,6 +47,11 @@ export function stateOf({ location, snapshot }: { readonly location: string; rea
   return state
 }
 
+/** Whether another program has ever deleted or changed rows. */
+export function isEditedByOthers({ txns, foreign }: SnapshotView): boolean {
+  return foreign.editedAt > 0 || txns.has(editedAppId)
+}
+
 export function inheritedLacksOf({ txns, foreign }: SnapshotView): string[] {
   const noted = txns.keys().filter(appId => appId.startsWith(inheritedPrefix))
   return [...foreign.inheritedLacks, ...noted.map(appId => appId.slice(inheritedPrefix.length))]

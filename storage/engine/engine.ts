@@ -522,6 +522,7 @@ export class StorageEngine implements PartitionHost {
       throw new StoreError('unavailable', 'the topic has another leader')
     if (shard === null) return null
     await shard.ensureTable()
+    await shard.awaitUpdates()
     return shard.table
   }
 

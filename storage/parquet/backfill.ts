@@ -1,13 +1,12 @@
 /**
  * Backfills the rows of a data file: each row is turned into the bytes that consumers get, and these are encoded as a flush would now. So
- * another program's update survives as far as consumers see it. Columns that only other programs fill are copied.
+ * another program's update survives, also of a row that is stored as bytes (`updated-rows.ts`). Columns that only other programs fill are copied.
  * The result replaces the only copy of the messages, so each of them is printed back and compared.
  */
 import { foreignMark } from '../values/auto/marks.ts'
 import { ValueEncoder } from '../values/value-encoder.ts'
 import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
 import type { ColumnPath } from '../values/value-fields.ts'
-import { isValid } from './arrow-views.ts'
 import type { RangeReader } from './byte-source.ts'
 import { NotMergeableError } from './errors.ts'
 import { marksOf } from './file-marks.ts'
@@ -24,6 +23,7 @@ import { copyRow, offsetAt } from './row-view.ts'
 import { StoredRecord } from './stored-record.ts'
 import { TopicFileWriter } from './topic-file-writer.ts'
 import type { FileLayout, WrittenFile } from './topic-file-writer.ts'
+import { UpdatedRows, mayHaveUpdates } from './updated-rows.ts'
 
 /** A row of a file. `partition` is an index into `BackfillOptions.partitions`. */
 export interface RowPlace {
@@ -43,6 +43,8 @@ export interface BackfillOptions {
    * attempt.
    */
   readonly carried: readonly ColumnPath[]
+  /** Set if another program has ever updated or deleted rows of the table. `nullsCount`: a NULL in place of a field is an update. */
+  readonly edits?: { readonly nullsCount: boolean } | undefined
 }
 
 export interface BackfilledFile extends WrittenFile {
@@ -53,10 +55,7 @@ export interface BackfilledFile extends WrittenFile {
   readonly carried: readonly ColumnPath[]
   /** The top-level columns of the source that have values outside of the `carried` leaves. */
   readonly filled: readonly string[]
-  /**
-   * Number of rows with column values that need not be part of their message, because the message is stored as bytes in `value` or has a
-   * schema with defaults. The backfill undoes other programs' updates of such values.
-   */
+  /** Number of rows with a schema, whose defaults are filled in again. That undoes other programs' updates of such values. */
   readonly rederivedRows: number
 }
 
@@ -78,6 +77,7 @@ export async function backfill(
   })
   writer.codecs.addFile(file.footer)
   const record = new StoredRecord()
+  const updates = layout.edits !== undefined && mayHaveUpdates(file.footer) ? new UpdatedRows(options, layout.edits.nullsCount) : null
   const groupCache = new RowGroupCache()
   const rest: { next: RowPlace | null } = { next: null }
   let rederivedRows = 0
@@ -97,8 +97,8 @@ export async function backfill(
         if (writer.bytes >= bytesMax || values.columns.items.endsFile) rest.next = { partition: index, offset }
         if (rest.next !== null) return false
         record.read(row)
-        if (record.schemaId !== undefined || (view.value !== null && isValid(view.value.validity, row) && others.hasValues(row)))
-          rederivedRows++
+        if (updates?.has(view, row, record) === true) record.readFromColumns(row)
+        if (record.schemaId !== undefined) rederivedRows++
         const isTyped = values.take(record, columns.rows, record.schemaId)
         others.copy(columns.rows, row)
         copyRow(bare, row, offset, columns, isTyped || record.valueStart < 0 ? undefined : { timestampMs: -1, value: record.value })

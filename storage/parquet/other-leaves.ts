@@ -3,7 +3,6 @@
  * which program owns a column. A column counts as another program's if it has values that no template prints and encoding the messages
  * leaves it empty. One attempt finds such columns, and the next attempt copies them.
  */
-import { levelAt } from '../values/leaf-column.ts'
 import type { LeafColumn, LeafValues } from '../values/leaf-column.ts'
 import { templateBytesMax } from '../values/typed-columns.ts'
 import type { TypedColumns, TypedRows } from '../values/typed-columns.ts'
@@ -23,11 +22,6 @@ export class OtherLeaves {
   /** Names of the leaves that templates print or the encoder fills. */
   readonly #ours = new Set<string>()
   #rows: (Pick<TypedRows, 'templates' | 'from'> & { readonly generation: number | undefined }) | null = null
-  /**
-   * The leaves of the current chunk (see `open`) that stand for fields of message values and are not copied. Leaves in lists and maps are
-   * excluded.
-   */
-  #derived: readonly LeafValues[] = []
   #copies: (readonly [to: LeafColumn, from: LeafValues])[] = []
 
   /** `carried`: the leaves to copy, as found by the previous attempt. `columns` must contain them. */
@@ -47,9 +41,6 @@ export class OtherLeaves {
       const column = this.#carried.has(pathName(leaf.path)) ? to.get(pathName(leaf.path)) : undefined
       return column?.type === leaf.type ? [[column, leaf] as const] : []
     })
-    const isDerived = ({ path, repeats }: LeafValues): boolean =>
-      repeats === null && !isInKeyStruct(path) && !this.#carried.has(pathName(path))
-    this.#derived = this.#mayHaveOthers ? leaves.filter(isDerived) : []
     if (rows === null || isKnown) return
     for (const leaf of leaves) if (hasValue(leaf)) this.#filled.set(pathName(leaf.path), { path: leaf.path, type: leaf.type })
     for (const template of this.#mayHaveOthers ? rows.templates : []) {
@@ -60,12 +51,6 @@ export class OtherLeaves {
 
   copy(row: number, fromRow: number): void {
     for (const [to, from] of this.#copies) to.copy(row, from, this.#rows!.from + fromRow)
-  }
-
-  /** Whether a row of the chunk has a value that another program may have written, and that is not copied. */
-  hasValues(fromRow: number): boolean {
-    for (const leaf of this.#derived) if (levelAt(leaf, this.#rows!.from + fromRow) === leaf.path.length) return true
-    return false
   }
 
   /** To be called before a row group of the result ends. */

@@ -62,6 +62,15 @@ export class StoredRecord implements RecordParts {
     this.schemaId = ids !== undefined && levelAt(ids, at) === ids.path.length ? ids.words[at * 2] : undefined
   }
 
+  /** Replaces the value of the row that was read last by a JSON object of its columns. */
+  readFromColumns(row: number): void {
+    const view = this.#view!
+    this.valueStart = this.#append(new RestoredValues(view.typed!, { ...view, value: null }, this.#values).read(row, row + 1), 0)
+    this.#part = null
+    this.valueEnd = this.#out.used
+    this.bytes = this.#out.bytes
+  }
+
   nextHeader(): boolean {
     if (this.#header === this.headerCount) return false
     const at = 4 * this.#header++

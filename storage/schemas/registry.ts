@@ -48,16 +48,11 @@ interface Parsed {
   readonly source: SchemaSource
   readonly normalize: boolean
   readonly flaw: string | null
-  /** The results of comparisons so far, by job, direction and id. */
+  /** The results of comparisons so far, by direction and id. */
   readonly verdicts: Map<string, readonly string[]>
 }
 
-/** Why some data may be unreadable although the schemas count as compatible. Left out if there is no such reason. */
-export interface Warned {
-  readonly warnings?: readonly string[]
-}
-
-export interface Verdict extends Warned {
+export interface Verdict {
   readonly problems: readonly string[]
 }
 
@@ -113,9 +108,9 @@ export class SchemaRegistry implements SchemaLookup {
   }
 
   /** Returns the version of the subject that has the schema, and adds one if there is none. */
-  register(subject: string, submission: Submission, numbers: Numbers = {}): Promise<Registered & Warned> {
+  register(subject: string, submission: Submission, numbers: Numbers = {}): Promise<Registered> {
     let earlier: Parsed | undefined
-    return this.log.write<Registered & Warned>(async state => {
+    return this.log.write<Registered>(async state => {
       const parsed = (earlier = await this.#parse(state, subject, completed(state, subject, submission), earlier))
       const { candidate, flaw } = parsed
       const isImport = state.modeOf(subject) === 'IMPORT'
@@ -135,8 +130,8 @@ export class SchemaRegistry implements SchemaLookup {
       const decision = nextVersion(state, subject, candidate, numbers)
       const { level } = state.configOf(subject)
       if (submission.isForced === true) return decision
-      const { problems, ...warned } = await this.#verdict(state, parsed, level, versions)
-      if (problems.length === 0) return { ...decision, result: { ...decision.result, ...warned } }
+      const problems = await this.#problems(state, parsed, level, versions)
+      if (problems.length === 0) return decision
       const details = `${problems.join('; ')} (compatibility ${level})`
       throw new Refusal(
         'incompatible',
@@ -180,7 +175,7 @@ export class SchemaRegistry implements SchemaLookup {
     const parsed = await this.#parse(state, subject, submission)
     if (parsed.flaw !== null && !all.some(({ schema }) => schema.normalHash === parsed.candidate.normalHash))
       throw invalidSchema(parsed.flaw)
-    return await this.#verdict(state, parsed, level ?? state.configOf(subject).level, versions)
+    return { problems: await this.#problems(state, parsed, level ?? state.configOf(subject).level, versions) }
   }
 
   async close(): Promise<void> {
@@ -263,19 +258,8 @@ export class SchemaRegistry implements SchemaLookup {
     }
   }
 
-  async #verdict(state: RegistryState, parsed: Parsed, level: Level, versions: readonly SubjectVersion[]): Promise<Verdict> {
-    const problems = await this.#problems('compare', state, parsed, level, versions)
-    if (problems.length > 0 || parsed.source.type !== 'JSON') return { problems }
-    const warnings = await this.#problems('warn', state, parsed, level, versions).catch((error: unknown) => {
-      if (error instanceof Refusal) return ['the schemas are too complex to tell whether a property with a default becomes required']
-      throw error
-    })
-    return { problems, ...(warnings.length > 0 && { warnings }) }
-  }
-
   /** Returns the problems with the newest version that has any. */
   async #problems(
-    job: 'compare' | 'warn',
     state: RegistryState,
     parsed: Parsed,
     level: Level,
@@ -286,9 +270,9 @@ export class SchemaRegistry implements SchemaLookup {
     for (const { version, schema } of level.endsWith('_TRANSITIVE') ? versions.toReversed() : versions.slice(-1)) {
       const problems: string[] = []
       for (const direction of directions) {
-        const key = `${job} ${direction} ${schema.id}`
+        const key = `${direction} ${schema.id}`
         const compare = (other: SchemaSource): Promise<readonly string[]> =>
-          direction === 'BACKWARD' ? this.jobs.run(job, parsed.source, other) : this.jobs.run(job, other, parsed.source)
+          direction === 'BACKWARD' ? this.jobs.run('compare', parsed.source, other) : this.jobs.run('compare', other, parsed.source)
         const found = parsed.verdicts.get(key) ?? (await compare(state.resolve(schema)))
         parsed.verdicts.set(key, found)
         const who =

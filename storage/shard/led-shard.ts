@@ -35,6 +35,7 @@ import { Backfill } from '../maintenance/backfill/backfill.ts'
 import type { RetainedShard } from '../maintenance/retention.ts'
 import { TableMaintenance } from '../maintenance/table-maintenance.ts'
 import { StoredPartitionLog } from '../partition/log.ts'
+import { TABLE_AGE_MAX_MS } from '../partition/table-files.ts'
 import { TopicTransactions } from '../partition/transactions.ts'
 import type { TopicTransaction } from '../partition/transactions.ts'
 import type { EndCheck, TopicLogConfig } from '../partition/types.ts'
@@ -118,6 +119,8 @@ export class LedShard implements OwningShard, RetainedShard {
   #appended: AppendedRows | undefined
   #inheritedFiles: InheritedFiles | undefined
   #erasures: ShardErasures | undefined
+  /** The `bytesUpdatedAt` for which readers have waited. */
+  #awaitedUpdateAt = -1
 
   constructor(services: ShardServices, id: ShardId, record: TopicRecord, configOf: ConfigSource, leaderEpoch: number) {
     this.id = id
@@ -401,6 +404,19 @@ export class LedShard implements OwningShard, RetainedShard {
     this.rowsChanged()
     this.#services.releaseChunks(this.#table)
     this.#committedFiles?.dropReplaced()
+  }
+
+  /** For reads of the table: waits for the backfill that brings another program's update into the messages that are stored as bytes. */
+  async awaitUpdates(): Promise<void> {
+    if (!runsBackfills(this) || !this.#mayRewrite) return
+    await this.table.catchUp(TABLE_AGE_MAX_MS)
+    const { bytesUpdatedAt } = this.table.snapshot.foreign
+    if (bytesUpdatedAt < 0 || bytesUpdatedAt === this.#awaitedUpdateAt) return
+    // The backfill needs the offsets of the new files.
+    const handedOver = this.appendedIf(hasAppendedWork)?.handedOver()
+    if (handedOver != null) await withTimeout(this.#services.env.clock, BACKFILL_WAIT_MAX_MS, handedOver, this.scope.signal)
+    await this.#backfillForRead()
+    this.#awaitedUpdateAt = bytesUpdatedAt
   }
 
   /**

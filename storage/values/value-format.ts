@@ -10,6 +10,6 @@ export interface ValueFormat {
 export interface ValuePrinter {
   /** The leaves of the file that it prints from. */
   readonly leaves: readonly LeafValues[]
-  /** Appends the value of a row. */
-  print(out: PrintedBytes, row: number): void
+  /** Appends the value of a row. Returns false, and appends nothing, if another program has written what the schema cannot hold. */
+  print(out: PrintedBytes, row: number): boolean | void
 }

@@ -20,12 +20,11 @@ export class ValueWriter extends PrintedBytes {
   /** The printers for rows without a valid template. */
   #usual: { readonly leaves: readonly LeafValues[]; readonly printers: Map<boolean, ValuePrinter | null> } | null = null
 
-  /** Appends the value of a row. Returns false if the row has no valid template. */
+  /** Appends the value of a row. Returns false if the row has no valid template, or does not fit it. */
   print(rows: TypedRows, row: number): boolean {
     const at = rows.from + row
     const printer = this.#printerAt(rows, at)
-    printer?.print(this, at)
-    return printer !== null
+    return printer !== null && printer.print(this, at) !== false
   }
 
   #printerAt(rows: TypedRows, at: number): ValuePrinter | null {
@@ -45,7 +44,7 @@ export class ValueWriter extends PrintedBytes {
     return printer
   }
 
-  /** Appends the columns of a row without a valid template, which another program has written, as JSON. Returns false if all are null. */
+  /** Appends the columns of a row that `print` has refused, as JSON. Returns false if all are null. */
   printColumns(rows: TypedRows, row: number, hasKeyFields = false): boolean {
     if (!hasContent(rows, row)) return false
     const at = rows.from + row

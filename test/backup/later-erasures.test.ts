@@ -9,7 +9,8 @@ import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { eventually } from '../support/broker.ts'
 
 test('a restore reads the original store, and goes on without later erasures only if it is told to', async t => {
-  const [store, target, others] = [newFolder(t), newFolder(t), newFolder(t)]
+  const [target, others] = [newFolder(t), newFolder(t)]
+  const store = join(others, 'original')
   const broker = await startEmbeddedBroker({ store, args: ['--log-retention-check-interval-ms', '100'] })
   t.after(() => broker.stop())
   const run = (line: string | string[], input = '') => output({ BAYOU_URL: broker.http }, line, { input })

@@ -5,6 +5,7 @@ import { transactionLogOf } from '../../src/backup/transaction-log.ts'
 import { createBackup } from '../../storage/backup/create.ts'
 import { unreachedCopies } from '../../storage/backup/erased-copies.ts'
 import { restoreCluster, restoreTopic } from '../../storage/backup/restore.ts'
+import { lossStampOf } from '../../storage/current/losses.ts'
 import { BackupTarget } from '../../storage/backup/target.ts'
 import type { Manifest } from '../../storage/backup/target.ts'
 import { encodeCommit } from '../../storage/delta/actions.ts'
@@ -122,7 +123,7 @@ export class Site {
       keys ? await findKeys(state, keys, deps) : matching.map(({ offset }) => ({ partition: 0, first: offset, last: offset })),
     )
     const request = { ...erasure, topic: name, clusterId: this.clusterId, requestedMs, requestedBy: 'User:a', warnings: 0 }
-    const left = isOld ? {} : { searchedMs: requestedMs, fingerprints: await leaveFingerprints(erasure, { state, positions, keys }, deps) }
+    const left = isOld ? {} : { searchedMs: requestedMs, lossStamp: lossStampOf(state, this.topic(name)), fingerprints: await leaveFingerprints(erasure, { state, positions, keys }, deps) }
     await writeOrder(store, { ...request, condition: keys ? 'key' : 'where', records: countOf(positions), ends, positions, ...left })
     await this.broker.journal.append(() => beginning(erasure))
     return erasure

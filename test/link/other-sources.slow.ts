@@ -37,7 +37,7 @@ describe('a link', { concurrency: true }, () => {
     assert.equal(cluster.brokers[0].services.topics.byName('prices').configs['delete.retention.ms'], '9223372036854775807')
   })
 
-  it('warns when it may have missed a tombstone, until that is accepted', async t => {
+  it('stops when it may have missed a tombstone, until that is accepted', async t => {
     const [, target] = await startBayou(t, 1)
     const logs = [{ end: 3, offsets: [0, 2] }]
     const { address } = await mockSource(t, {
@@ -45,6 +45,7 @@ describe('a link', { concurrency: true }, () => {
       topic: 'users',
       logs,
       configs: { 'cleanup.policy': 'compact', 'delete.retention.ms': '1' },
+      timestamp: Date.now(),
     })
     await target.ok(`link create old --bootstrap ${address} --topics users`)
     const copied = async (...offsets) => {
@@ -53,16 +54,17 @@ describe('a link', { concurrency: true }, () => {
       return await target.run('link status old')
     }
     assert.deepEqual([(await copied()).code, (await copied(3)).code], [0, 0])
-    const { code, error } = await copied(5)
-    assert.equal(code, 1)
-    assert.match(error, /from offset 4 on .* may keep keys that were deleted.*bayou link restart old users/)
-    await target.ok('link restart old users')
+    logs[0] = { end: 6, offsets: [...logs[0].offsets, 5] }
+    const { problem } = await target.mirror('old', 'users', ({ state }) => state === 'stopped')
+    assert.match(problem, /from offset 4 on .* may keep keys that were deleted.*bayou link restart old users --skip-lost/)
+    assert.equal((await target.bounds('users'))[0][1], 4)
+    await target.ok('link restart old users --skip-lost')
     assert.equal((await copied(6)).code, 0)
   })
 
   const compact = { 'cleanup.policy': 'compact' }
   const kept = { 'bayou.table.retention.ms': '-1' }
-  for (const [title, clusterId, configs, later, warns] of [
+  for (const [title, clusterId, configs, later, stops] of [
     ['has the last record', 'old', compact, { end: 4, offsets: [2, 3] }, false],
     ['has compacted it', 'old', compact, { end: 4, offsets: [0, 3] }, true],
     ['has compacted it, and is a Bayou', 'old', { ...compact, 'bayou.table.flush.interval.ms': '1000' }, { end: 4, offsets: [3] }, false],
@@ -70,7 +72,7 @@ describe('a link', { concurrency: true }, () => {
     ['has deleted it', 'old', {}, { start: 3, end: 4, offsets: [3] }, false],
     ['has deleted it, and the table here keeps it', 'old', kept, { start: 3, end: 4, offsets: [3] }, true],
   ] as const)
-    it(`${warns ? 'warns' : 'does not warn'} that it could not compare if after a pause the source ${title}`, async t => {
+    it(`${stops ? 'stops' : 'goes on'} if after a pause the source ${title}`, async t => {
       const [cluster, target] = await startBayou(t, 1)
       const logs = [{ end: 3, offsets: [0, 1, 2] }]
       const { address } = await mockSource(t, { clusterId, topic: 'users', logs, setOnTopic: configs, timestamp: Date.now() })
@@ -81,11 +83,14 @@ describe('a link', { concurrency: true }, () => {
       await target.ok('link pause old')
       logs[0] = later
       await target.ok('link resume old')
+      if (stops) {
+        const { problem } = await target.mirror('old', 'users', ({ state }) => state === 'stopped')
+        assert.match(problem, /no longer had the record at offset 2, so the mirror could not be compared.*topics delete.*--skip-lost/)
+        assert.equal((await target.bounds('users'))[0][1], 3)
+        await target.ok('link restart old users --skip-lost')
+      }
       await copied(4)
-      const { problem } = await target.mirror('old', 'users', ({ lag }) => lag === 0)
-      if (!warns) return assert.equal(problem, null)
-      assert.match(problem, /no longer had the record at offset 2, so the mirror could not be compared.*topics delete.*link restart/)
-      await target.ok('link restart old users')
+      assert.equal((await target.mirror('old', 'users', ({ lag }) => lag === 0)).problem, null)
       await target.ok('link status old')
     })
 

@@ -231,7 +231,7 @@ pairTest('a share group goes on at its oldest unacknowledged record of the sourc
 
   await source.cluster.end()
   const last = await join(target, 'last')
-  await fetched(last)
+  assert.equal(await fetched(last), 'abc')
   await target.write('jobs', ['d'])
   assert.equal(await fetched(last), 'd')
 })

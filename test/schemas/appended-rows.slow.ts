@@ -20,6 +20,5 @@ test('appended rows are Avro, Protobuf and JSON with the id of their schema', { 
   const script = join(import.meta.dirname, 'appended_rows.py')
   const { stdout } = await promisify(execFile)(process.env['BAYOU_PYTHON']!, ['-B', script, broker.address, broker.http])
   assert.equal(stdout, 'passed\n')
-  const misfit = broker.log.find(({ msg }) => String(msg).includes('do not fit their schema'))
-  assert.deepEqual([misfit?.['rows'], misfit?.['reason']], [1, 'state: the enum has no such symbol'])
+  assert.match(JSON.stringify(broker.log), /does not fit the schema \(state: the enum has no such symbol/)
 })

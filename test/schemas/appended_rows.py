@@ -22,6 +22,7 @@ from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSe
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from deltalake import DeltaTable, write_deltalake
+from deltalake.exceptions import CommitFailedError
 from google.protobuf.json_format import ParseDict
 from grpc_tools import protoc
 
@@ -66,6 +67,14 @@ class Topic:
     def append(self, *rows):
         write_deltalake(self.path, pa.Table.from_pylist(list(rows), self.schema()), mode='append')
 
+    def update(self, updates, predicate=None):
+        def is_done():
+            try:
+                return DeltaTable(self.path).update(updates, predicate=predicate)
+            except CommitFailedError:
+                return False
+        until('an update without a conflict', is_done)
+
     def insert_with_duckdb(self, *rows):
         database = read_delta.duckdb_connection()
         database.register('incoming', pa.Table.from_pylist(list(rows), self.schema()))
@@ -80,6 +89,15 @@ class Topic:
 
     def values(self, count):
         return [message.value() for message in self.messages(count)]
+
+    def column(self, name):
+        return [row[1] for row in sorted(read_delta.query('deltalake', self.path, None, f'SELECT "offset", "{name}" FROM {{}}')[0])]
+
+    def await_rows(self, count):
+        until('the rows', lambda: len(self.column('partition')) == count)
+
+    def await_backfill(self):
+        until('the backfill', lambda: self.values(1) and 'retype' in next(iter(DeltaTable(self.path).history(1))).get('operationParameters', {}))
 
     def whole_offsets(self):
         return sorted(row[0] for row in read_delta.query('deltalake', self.path, None, 'SELECT "offset" FROM {} WHERE value IS NOT NULL')[0])
@@ -112,11 +130,16 @@ def avro():
 
     # The table has no column for the new field yet.
     second = registry.register_schema('orders-value', Schema(json.dumps(record('Order', *fields, ('country', 'string', 'NO'))), 'AVRO'))
-    topic.append({**row, 'id': 4}, {'id': 5, 'state': 'LOST'}, {'key': b'gone'})
+    topic.append({**row, 'id': 4})
+    # This file is held back, and later ones pass it.
+    topic.append({**row, 'id': 5, 'state': 'LOST'})
+    topic.append({'key': b'gone'})
+    assert topic.values(5)[4] is None
+    topic.update({'state': "'PAID'"}, 'id = 5')
     values = topic.values(6)
     assert values[:3] == expected and int.from_bytes(values[3][:5], 'big') == second
     assert AvroDeserializer(registry)(values[3], topic.value) == {**order, 'id': 4, 'country': 'NO'}
-    assert values[4:] == [b'{"id":5,"state":"LOST"}', None]
+    assert AvroDeserializer(registry)(values[5], topic.value) == {**order, 'id': 5, 'country': 'NO'}
 
     registry.delete_subject('orders-value')
     DeltaTable(topic.path).optimize.compact()
@@ -129,11 +152,12 @@ def before_the_first_message():
     topic = Topic('fresh')
     rows = pa.table({'ID': pa.array([7], pa.int32()), 'tags': [['a']], 'price': pa.array([Decimal('1.5')], pa.decimal128(4, 1))})
     write_deltalake(topic.path, rows, mode='append', schema_mode='merge')
-    assert topic.values(1) == [b'{"ID":7,"tags":["a"],"price":1.5}']
+    consumer.get_watermark_offsets(TopicPartition('fresh', 0))
+    until('the refusal', lambda: b'no usable schema' in urllib.request.urlopen(f'{url}/api/v1/topics/fresh/table').read())
     schema = record('Fresh', ('id', 'long'), ('tags', {'type': 'array', 'items': 'string'}), ('price', 'double'))
     registry.register_schema('fresh-value', Schema(json.dumps(schema), 'AVRO'))
     write_deltalake(topic.path, rows, mode='append', schema_mode='merge')
-    assert AvroDeserializer(registry)(topic.values(2)[1], topic.value) == {'id': 7, 'tags': ['a'], 'price': 1.5}
+    assert AvroDeserializer(registry)(topic.values(1)[0], topic.value) == {'id': 7, 'tags': ['a'], 'price': 1.5}
 
 
 def keys():
@@ -179,6 +203,51 @@ def json_schema():
     assert topic.whole_offsets() == []
 
 
+def updates_that_do_not_fit():
+    topic = Topic('states', **{'bayou.value.format': 'auto'})
+    schema = record('Order', ('id', 'int'), ('state', {'type': 'enum', 'name': 'State', 'symbols': ['PAID', 'OPEN']}), ('note', 'string'))
+    serialize = AvroSerializer(registry, json.dumps(schema))
+    sent = [serialize({'id': n, 'state': 'OPEN', 'note': 'n'}, topic.value) for n in range(4)]
+    # The last value is stored as bytes, so that a backfill follows the updates.
+    for value in [*sent, b'?']:
+        topic.produce(value)
+    topic.await_rows(5)
+    topic.update({'state': "'CANCELLED'"}, 'id = 0')
+    topic.update({'note': 'NULL'}, 'id = 1')
+    topic.update({'id': str(2**40)}, 'id = 2')
+    topic.update({'id': 'id + 0'})
+    expected = [{'id': 0, 'state': 'CANCELLED', 'note': 'n'}, {'id': 1, 'state': 'OPEN'}, {'id': 2**40, 'state': 'OPEN', 'note': 'n'}]
+    topic.await_backfill()
+    values = topic.values(4)
+    assert [json.loads(value) for value in values[:3]] == expected and values[3] == sent[3], values
+    assert topic.column('state') == ['CANCELLED', 'OPEN', 'OPEN', 'OPEN', None] and topic.column('note') == ['n', None, 'n', 'n', None]
+
+
+def updates_of_rows_stored_as_bytes():
+    topic = Topic('people', **{'bayou.value.format': 'auto'})
+    sent = [b'{"id":%d,"email":"a@example.org","name":"O\\u0027Neil","tags":["x"],"at":"2026-03-01T12:00:00.000001Z"}' % n for n in range(5)]
+    for value in sent:
+        topic.produce(value)
+    topic.await_rows(5)
+    assert topic.whole_offsets() == [0, 1, 2, 3, 4]
+    topic.update({'email': "'hidden'"}, 'id = 0')
+    topic.update({'email': 'NULL'}, 'id = 1')
+    topic.update({'tags': "make_array('y')"}, 'id = 2')
+    # No consumer gets the old bytes a second after the commit.
+    time.sleep(1.1)
+    assert b'hidden' in topic.values(5)[0]
+    topic.await_backfill()
+    merge = DeltaTable(topic.path).merge(pa.table({'id': [3, 9], 'email': ['merged', 'new']}), 't.id = s.id', source_alias='s', target_alias='t')
+    merge.when_matched_update({'email': 's.email'}).when_not_matched_insert({'id': 's.id', 'email': 's.email'}).execute()
+    until('the merge', lambda: b'merged' in topic.values(6)[3])
+    values, old = topic.values(6), [json.loads(value) for value in sent]
+    del old[1]['email']
+    expected = [{**old[0], 'email': 'hidden'}, old[1], {**old[2], 'tags': ['y']}, {**old[3], 'email': 'merged'}]
+    assert [json.loads(value) for value in values[:4]] == expected and values[4] == sent[4], values
+
+
+updates_that_do_not_fit()
+updates_of_rows_stored_as_bytes()
 avro()
 before_the_first_message()
 keys()

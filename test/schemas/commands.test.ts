@@ -105,24 +105,16 @@ test('an external registry with TLS needs its authority', async () => {
   await assert.rejects(start({ ...flags, '--schema-registry-ca': await file('empty.pem', '') }), /schema\.registry\.ca cannot be used/)
 })
 
-test('a JSON property with a default may become required, with a warning that old Java clients do not get', async () => {
+test('a JSON property cannot become required, although it has a default', async () => {
   const properties = { a: { type: 'string', default: '' } }
   const [optional, required] = [JSON.stringify({ properties }), JSON.stringify({ properties, required: ['a'] })]
   const run = (input: string, flag = '') => bayou(onSource, `schemas register defaults - --type json${flag}`, { input })
-  const warning = /^bayou: warning: the new schema cannot read version 1: at \/a, only the reader requires .* fill in its default\n$/
   assert.equal((await run(optional)).error, '')
-
-  const headers = { ...login('key', 'the-secret'), 'user-agent': 'Java/11', pragma: 'no-cache' }
-  const check = 'POST /compatibility/subjects/defaults/versions?verbose=true'
-  const toOldClient = await new RestClient(sourceUrl, headers).ok(check, { schemaType: 'JSON', schema: required })
-  assert.deepEqual(toOldClient, { is_compatible: true, messages: [] })
-
   for (const flag of [' --dry-run', '']) {
-    const { code, error } = await run(required, flag)
-    assert.equal(code, 0)
-    assert.match(error, warning)
+    const { code, out, error } = await run(required, flag)
+    assert.equal(code, 1)
+    assert.match(out + error, /cannot read version 1: at \/a, only the reader requires/)
   }
-  assert.equal((await run(JSON.stringify({ properties, required: ['a'], title: 'next' }))).error, '')
 })
 
 test('register takes what show --json has printed, and refuses a file in Latin-1', async () => {

@@ -73,7 +73,7 @@ test('a reader that accepts more is compatible, and the reverse is not', () => {
     assert.equal(problems(reader, writer), '', JSON.stringify(reader))
     assert.match(problems(writer, reader), reverse)
   }
-  assert.equal(problems(closed({ a: { ...text, default: '' } }, { required: ['a'] }), closed({})), '')
+  assert.match(problems(closed({ a: { ...text, default: '' } }, { required: ['a'] }), closed({})), /requir/)
 })
 
 test('a union of a thousand types may grow, also in another order or with a change in each branch', () => {

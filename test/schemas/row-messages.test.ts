@@ -5,7 +5,6 @@ import avro from 'avsc'
 import { rowSchemasOf } from '../../storage/appended/row-schemas.ts'
 import type { DeltaType } from '../../storage/parquet/foreign/json-text.ts'
 import { RowMessages } from '../../storage/parquet/foreign/messages/row-messages.ts'
-import type { Misfits } from '../../storage/parquet/foreign/messages/row-messages.ts'
 import { layoutOf } from '../../storage/schemas/formats/layouts.ts'
 import { array, field, struct } from '../storage/parquet/foreign-tables.ts'
 import { seededRandom } from '../support/env.ts'
@@ -13,11 +12,18 @@ import { record, sourceOf } from './support.ts'
 
 /** The message of a row whose columns are `[name, type, value]`, or why there is none. */
 function messageOf(schema: string, ...columns: [string, DeltaType | string, unknown][]): Buffer | string {
-  const misfits: Misfits = { rows: 0 }
   const layout = layoutOf(sourceOf(schema.startsWith('syntax') ? 'PROTOBUF' : 'AVRO', schema))!
   const type = struct(...columns.map(([name, inner]) => field(name, inner)))
   const value = new Map(columns.map(([name, , cell]) => [name, cell]))
-  return (new RowMessages({ schema: layout, prefix: new Uint8Array(0) }, misfits).of({ type, value }) as Buffer | null) ?? misfits.reason!
+  return messageOrReason(new RowMessages({ schema: layout, prefix: new Uint8Array(0) }), { type, value })
+}
+
+function messageOrReason(messages: RowMessages, row: Parameters<RowMessages['of']>[0]): Buffer | string {
+  try {
+    return messages.of(row) as Buffer
+  } catch (error) {
+    return /does not fit the schema \((.*)\)/.exec((error as Error).message)![1]!
+  }
 }
 
 const one = (type: unknown, more = {}): string => record('R', { name: 'f', type, ...more })
@@ -39,22 +45,23 @@ test('random rows have the bytes that avsc writes', () => {
   }
 })
 
-test('NULL in a field that cannot be null is its default, or else empty', () => {
+test('NULL in a field that cannot be null is its default, or else does not fit', () => {
   const inner = JSON.parse(record('Inner', { name: 'a', type: 'int' }, { name: 'b', type: ['null', 'string'] }))
-  for (const [type, given, value = given, empty] of [
-    ['string', 'é', undefined, ''],
-    ['double', 2, undefined, 0],
-    ['boolean', true, undefined, false],
-    ['bytes', 'ÿ', Buffer.of(255), Buffer.of()],
-    [{ type: 'fixed', name: 'F', size: 1 }, 'a', Buffer.from('a'), Buffer.of(0)],
-    [state, 'B', undefined, 'A'],
-    [['int', 'string'], 3, undefined, 0],
-    [{ type: 'map', values: { type: 'array', items: 'long' } }, { k: [1, 2] }, undefined, {}],
-    [inner, { a: 1, b: null }, undefined, { a: 0, b: null }],
-    [['string', 'null'], 'x', null, null],
+  for (const [type, given, value = given] of [
+    ['string', 'é'],
+    ['double', 2],
+    ['boolean', true],
+    ['bytes', 'ÿ', Buffer.of(255)],
+    [{ type: 'fixed', name: 'F', size: 1 }, 'a', Buffer.from('a')],
+    [state, 'B'],
+    [['int', 'string'], 3],
+    [{ type: 'map', values: { type: 'array', items: 'long' } }, { k: [1, 2] }],
+    [inner, { a: 1, b: null }],
+    [['string', 'null'], 'x', null],
   ]) {
     assert.deepEqual(messageOf(one(type, { default: given })), written(one(type), { f: value }))
-    assert.deepEqual(messageOf(one(type)), written(one(type), { f: empty }))
+    if (value === null) assert.deepEqual(messageOf(one(type)), written(one(type), { f: null }))
+    else assert.match(messageOf(one(type)) as string, /^f.*(it is NULL|no branch of a union has a value)/)
   }
   const greatest = one('long', { default: 0 }).replace(':0', ':9223372036854775807')
   assert.deepEqual(messageOf(greatest), Buffer.from('feffffffffffffffff01', 'hex'))
@@ -89,7 +96,7 @@ test('a value that its field cannot hold is not changed to fit', () => {
     [one(['long', 'string']), ...both, /several branches/],
     [one(JSON.parse(record('Raw', { name: 'a', type: 'int' }))), 'binary', Buffer.of(128), /BINARY column/],
     [one('R'), 'string', null, /too many values/],
-    [one({ type: 'fixed', name: 'F', size: 2 ** 30 }), 'binary', null, /more than 67108864 bytes/],
+    [one({ type: 'fixed', name: 'F', size: 2 ** 30 }), 'binary', null, /it is NULL/],
     [oneof, 'long', -1n, /no unsigned integer/],
   ] as const)
     assert.match(messageOf(schema, ['f', column, value]) as string, reason)
@@ -99,24 +106,25 @@ test('a value that its field cannot hold is not changed to fit', () => {
 test('the subject and the message are those of the topic, and a file is written again with the schema that it had', async () => {
   const layout = layoutOf(sourceOf('PROTOBUF', 'syntax = "proto3"; message A {} message B { message C {} }'))!
   const layouts = {
-    latest: async (subject: string) => (subject === 't-key' ? { schema: 'registry', length: 0 } : { schema: layout, length: 0, id: 258 }),
+    latest: async (subject: string) => (subject === 't-key' ? { schema: 'unknown-schema', length: 0 } : { schema: layout, length: 0, id: 258 }),
     byRef: async () => ({ schema: layout, length: 0 }),
   }
   const schemasOf = (values: object, file?: object) =>
     rowSchemasOf({ name: 't', config: { values: { format: 'schema', ...values } } } as never, layouts as never, file as never)
   const first = await schemasOf({ keyFormat: 'schema' })
-  assert.deepEqual([[...first.value!.prefix], first.key, first.missing], [[0, 0, 0, 1, 2, 0], null, { 't-key': 'registry' }])
+  assert.deepEqual([[...first.value!.prefix], first.key!.schema], [[0, 0, 0, 1, 2, 0], 'none'])
   assert.deepEqual([...(await schemasOf({ message: 'B.C' })).value!.prefix], [0, 0, 0, 1, 2, 4, 2, 0])
   assert.deepEqual([...(await schemasOf({ subject: 'plain' })).value!.prefix], [])
   layouts.latest = async () => ({ schema: layout, length: 0, id: 300 })
-  assert.deepEqual(await schemasOf({ keyFormat: 'schema' }, { tags: first.tags }), { ...first, missing: {} })
+  assert.deepEqual(await schemasOf({ keyFormat: 'schema' }, { tags: first.tags }), { ...first, key: null })
+  layouts.latest = async () => ({ schema: 'registry', length: 0 })
+  await assert.rejects(schemasOf({}), /registry does not answer/)
 })
 
 test('under auto, columns with declared types are written in the unit and form of their fields', () => {
   const declared = (kind: 'AVRO' | 'PROTOBUF', schema: string, type: string, cell: unknown) => {
-    const misfits: Misfits = { rows: 0 }
-    const messages = new RowMessages({ schema: layoutOf(sourceOf(kind, schema))!.declared!, prefix: new Uint8Array(0) }, misfits)
-    return messages.of({ type: struct(field('f', type)), value: new Map([['f', cell]]) }) ?? misfits.reason
+    const messages = new RowMessages({ schema: layoutOf(sourceOf(kind, schema))!.declared!, prefix: new Uint8Array(0) })
+    return messageOrReason(messages, { type: struct(field('f', type)), value: new Map([['f', cell]]) })
   }
   const debezium = (type: string, name: string) => one({ type, 'connect.name': `io.debezium.time.${name}` })
   const seconds = (nanos: number) => ['decimal(38,9)', Uint32Array.of(nanos, 0, 0, 0)] as const
@@ -124,7 +132,7 @@ test('under auto, columns with declared types are written in the unit and form o
     ['long', 'MicroTime', seconds(1.5e9), 1_500_000],
     ['int', 'Time', seconds(1.5e9), 1500],
     ['long', 'Timestamp', ['timestamp', 7_000_000n], 7000],
-    ['long', 'NanoTimestamp', ['timestamp', null], 0],
+    ['long', 'NanoTimestamp', ['timestamp', 7n], 7000],
     ['string', 'ZonedTimestamp', ['timestamp', 7_500_000n], '1970-01-01T00:00:07.5Z'],
   ] as const)
     assert.deepEqual(declared('AVRO', debezium(type, name), column, cell), written(one(type), { f: expected }), name)

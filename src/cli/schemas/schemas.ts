@@ -4,7 +4,6 @@ import { unescape } from 'node:querystring'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { schemaLimits } from '../../../storage/schemas/refusal.ts'
-import type { Warned } from '../../../storage/schemas/registry.ts'
 import { readPemFile, readText } from '../../config/text-file.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import { savedVersionIn } from '../../http/api/contract/saved-version.ts'
@@ -161,8 +160,7 @@ async function register({ api, terminal, show }: Session, options: RegisterOptio
   const body = { schema: text, ...saved, schemaType, references: [...kept, ...references] }
   const path = `${subjectPath(subject)}/versions?normalize=${options.normalize === true}`
   if (options.dryRun === true) {
-    const { messages, warnings } = await ask<{ messages: string[] } & Warned>(api, `POST /compatibility${path}&verbose=true`, body)
-    for (const warning of warnings ?? []) terminal.warn(warning)
+    const { messages } = await ask<{ messages: string[] }>(api, `POST /compatibility${path}&verbose=true`, body)
     const isCompatible = messages.length === 0
     show({ subject, isCompatible, messages }, () => {
       terminal.line(`The schema is ${isCompatible ? '' : 'not '}compatible with ${subject}.`)
@@ -170,8 +168,7 @@ async function register({ api, terminal, show }: Session, options: RegisterOptio
     })
     return isCompatible ? exitCodes.ok : exitCodes.failed
   }
-  const { id, version, warnings } = await ask<Version & Warned>(api, `POST ${path}`, body)
-  for (const warning of warnings ?? []) terminal.warn(warning)
+  const { id, version } = await ask<Version>(api, `POST ${path}`, body)
   show({ subject, version, id }, () => terminal.line(`The schema is version ${version} of ${subject}, with the id ${id}.`))
   return exitCodes.ok
 }

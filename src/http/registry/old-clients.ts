@@ -23,8 +23,8 @@ export function isOldClient(headers: IncomingHttpHeaders, query: URLSearchParams
 
 /** Removes the fields that an old client would refuse from the answer of the route `key`. */
 export function forOldClient(key: string, answer: object | string): object | string {
-  if (typeof answer === 'string' || !('guid' in answer || 'warnings' in answer)) return answer
-  const fields: Record<string, unknown> = { ...answer, guid: undefined, deleted: undefined, warnings: undefined }
+  if (typeof answer === 'string' || !('guid' in answer)) return answer
+  const fields: Record<string, unknown> = { ...answer, guid: undefined, deleted: undefined }
   if (fields['schemaType'] === 'AVRO') fields['schemaType'] = undefined
   if (key.startsWith('GET /schemas/')) return { ...fields, id: undefined }
   if (key !== 'POST /subjects/:subject/versions') return fields

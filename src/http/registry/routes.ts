@@ -126,8 +126,8 @@ async function register(call: SubjectCall): Promise<Answer> {
   if (isForced && !call.caller.isGranted(onSubject('administer', call.subject)))
     throw new ApiError(403, 'SCHEMAS_NOT_ALLOWED', 'User is denied: force needs ALTER_CONFIGS on the topic of the subject.')
   const submission = { ...(await submitted(call)), isForced }
-  const { warnings, ...found } = await call.registry.register(call.subject, submission, { ...submission, owner: call.caller.holder })
-  return { ...(await versionJson(call, found)), ...(warnings && { warnings }) }
+  const found = await call.registry.register(call.subject, submission, { ...submission, owner: call.caller.holder })
+  return await versionJson(call, found)
 }
 
 async function findVersion(call: SubjectCall): Promise<Answer> {
@@ -150,8 +150,8 @@ async function latestWithMetadata(call: SubjectCall): Promise<Answer> {
 
 async function check(call: SubjectCall): Promise<Answer> {
   const { registry, subject, key, query } = call
-  const { problems: messages, ...warned } = await registry.check(subject, await submitted(call), key === '' ? undefined : versionOf(key))
-  return { is_compatible: messages.length === 0, ...(flagOf(query, 'verbose') && { messages }), ...warned }
+  const { problems: messages } = await registry.check(subject, await submitted(call), key === '' ? undefined : versionOf(key))
+  return { is_compatible: messages.length === 0, ...(flagOf(query, 'verbose') && { messages }) }
 }
 
 function deleteSubject({ registry, subject, query }: SubjectCall): Promise<Answer> {

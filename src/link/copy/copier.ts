@@ -29,7 +29,7 @@ import { Followers, isAtFollower } from './followers.ts'
 import { MirrorPartition } from './mirror-partition.ts'
 import type { Route, Stretch } from './mirror-partition.ts'
 import { Pace } from './pace.ts'
-import { noteUncompared } from './uncompared.ts'
+import { uncomparedReason } from './uncompared.ts'
 
 /** Minimum time between two rounds, so that changes in quick succession are handled together. */
 const ROUND_MS_MIN = 20
@@ -245,8 +245,10 @@ export class Copier implements FetcherOwner {
     // The mirror also deletes the records below the source's start. So a last record that can no longer be compared matters only if a table
     // keeps its row.
     const last = searched?.end === log.logEndOffset && start <= searched.end && searched.end <= end ? searched.last : null
-    if (last !== null && last.offset < start && keepsRows(partition)) await noteUncompared(this.#context, partition, last.offset)
+    const isGone = last !== null && last.offset < start && keepsRows(partition)
+    const uncompared = isGone ? await uncomparedReason(this.#context, partition, last.offset) : null
     if (!this.isCopying(partition)) return
+    if (uncompared !== null) return this.stop(partition, 'uncompared', uncompared)
     const position = log.logEndOffset
     partition.isOutOfRange = false
     if (position > end)
@@ -311,7 +313,7 @@ function skippableBelow(partition: MirrorPartition): Offset {
   const isPurged = record.configs['retention.ms'] === '-1' && (record.configs['retention.bytes'] ?? '-1') === '-1'
   if (isRepartitionTopic(record.name) || (isPurged && !keepsRows(partition))) return Infinity
   const history = keepsRows(partition) && log.logEndOffset > 0 ? undefined : record.mirror?.history
-  return Math.max(record.mirror?.skipBelow[log.partition] ?? 0, history?.[log.partition] ?? 0)
+  return Math.max(partition.skipBelow, history?.[log.partition] ?? 0)
 }
 
 function keepsRows({ shard, log }: MirrorPartition): boolean {

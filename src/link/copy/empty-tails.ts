@@ -11,8 +11,9 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { Offset } from '../../../storage/types.ts'
 import type { LinkContext } from '../parts.ts'
 import { SourceError } from '../source/source-error.ts'
+import type { FetcherOwner } from './fetcher.ts'
 import type { Stretch } from './mirror-partition.ts'
-import { noteUncompared } from './uncompared.ts'
+import { uncomparedReason } from './uncompared.ts'
 
 const CHECK_MS = 3000
 const PROBES_PER_CHECK = 16
@@ -36,7 +37,7 @@ export function mayHaveEmptyTails(clusterId: string): boolean {
  * Finds and skips empty tails until the scope closes. `stretches` returns one `Stretch` (a period of fetching without a failure) for each
  * partition that is being fetched from one source broker.
  */
-export async function passEmptyTails(context: LinkContext, stretches: () => readonly Stretch[]): Promise<void> {
+export async function passEmptyTails(context: LinkContext, owner: Pick<FetcherOwner, 'stop'>, stretches: () => readonly Stretch[]): Promise<void> {
   for (let tails = new Map<Stretch, Tail>(); await context.scope.sleep(CHECK_MS);) {
     const before = tails
     tails = new Map()
@@ -54,8 +55,12 @@ export async function passEmptyTails(context: LinkContext, stretches: () => read
         const isEmpty = await isEmptyTail(context, stretch, tail)
         tail.isProbed = isEmpty === false
         if (isEmpty !== true) continue
-        if (unconfirmed !== null) await noteUncompared(context, stretch.partition, from)
+        const uncompared = unconfirmed === null ? null : await uncomparedReason(context, stretch.partition, from)
         if (log.logEndOffset !== end || !stretches().includes(stretch)) continue
+        if (uncompared !== null) {
+          owner.stop(stretch.partition, 'uncompared', uncompared)
+          continue
+        }
         stretch.unconfirmed = null
         skipTo(log, to)
       } catch (error) {

@@ -24,10 +24,10 @@ import { mayHaveEmptyTails, passEmptyTails } from './empty-tails.ts'
 import { isAtFollower } from './followers.ts'
 import type { Followers } from './followers.ts'
 import type { MirrorPartition, Stretch } from './mirror-partition.ts'
-import { noteMissedTombstones } from './missed-tombstones.ts'
+import { overtakenReason } from './missed-tombstones.ts'
 import type { Pace } from './pace.ts'
 import { noteTransactions } from './source-transactions.ts'
-import { noteUncompared } from './uncompared.ts'
+import { uncomparedReason } from './uncompared.ts'
 
 export interface FetcherOwner {
   readonly pace: Pace
@@ -73,7 +73,7 @@ export class Fetcher {
     this.#alarm = new Alarm(context.env.clock, context.scope.signal)
     context.scope.spawn(() => this.#run())
     if (mayHaveEmptyTails(context.link().clusterId))
-      context.scope.spawn(() => passEmptyTails(context, () => [...this.#session.members].filter(stretch => this.#isCurrent(stretch))))
+      context.scope.spawn(() => passEmptyTails(context, owner, () => [...this.#session.members].filter(stretch => this.#isCurrent(stretch))))
   }
 
   add(stretch: Stretch): void {
@@ -175,7 +175,10 @@ export class Fetcher {
     if (!this.#isCurrent(stretch) || stretch.unconfirmed !== null) return
     partition.confirmed = stretch.route
     partition.supervisor.progressed()
-    if (log.logEndOffset >= lastStableOffset) partition.writers.caughtUp()
+    if (log.logEndOffset >= lastStableOffset) {
+      partition.writers.caughtUp()
+      partition.caughtUpMs = this.#context.env.clock.now()
+    }
     if (isOffset(logStartOffset)) partition.sourceStart = logStartOffset
     this.#owner.followStart(partition)
   }
@@ -191,12 +194,13 @@ export class Fetcher {
       // and so does a mirror.
       if (there === 'other' && !(await isAttachedAtSource(source, partition.shard.name)))
         throw new DivergedError(`the source has other records from offset ${unconfirmed.offset} on than those that were copied`)
-      if (there === 'gone') await noteUncompared(this.#context, partition, unconfirmed.offset)
+      const uncompared = there === 'gone' ? await uncomparedReason(this.#context, partition, unconfirmed.offset) : null
+      if (uncompared !== null) return this.#owner.stop(partition, 'uncompared', uncompared)
       stretch.unconfirmed = null
     }
     partition.lastTimestamp ??= partition.searched?.last?.timestamp ?? null
-    const noting = noteMissedTombstones(this.#context, partition, fetched)
-    if (noting !== null) await noting
+    const overtaken = overtakenReason(partition, fetched, env.clock.now())
+    if (overtaken !== null) return this.#owner.stop(partition, 'overtaken', overtaken)
     const marking = noteTransactions(this.#context, partition, fetched)
     if (marking !== null) await marking
     const hasRoom =
@@ -209,7 +213,7 @@ export class Fetcher {
       memory,
       recordJobs: engine.recordJobs,
       timeSlice,
-      skipBelow: partition.shard.record.mirror?.skipBelow[log.partition] ?? 0,
+      skipBelow: partition.skipBelow,
       skipped: (reason, endOffset) => {
         partition.gapFrom = endOffset
         this.#context.log.warn(

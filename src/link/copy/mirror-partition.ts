@@ -51,14 +51,21 @@ export class MirrorPartition {
   gapFrom: Offset
   /** Timestamp of the last record that was copied; null if none is known. */
   lastTimestamp: number | null = null
+  /** When this leader last saw that the mirror had all stable records of the source. */
+  caughtUpMs = -Infinity
   isMovingStart = false
 
   constructor(shard: LedShard, log: StoredPartitionLog, env: Env) {
     this.shard = shard
     this.log = log
-    this.isOutOfRange = log.logEndOffset === 0 && (shard.record.mirror?.skipBelow[log.partition] ?? 0) > 0
+    this.isOutOfRange = log.logEndOffset === 0 && this.skipBelow > 0
     this.gapFrom = log.logEndOffset
     this.writers = new OtherWriters(env.clock.now())
     this.supervisor = new Supervisor(env, patience)
+  }
+
+  /** Below this offset, the mirror may lack records of the source. */
+  get skipBelow(): Offset {
+    return this.shard.record.mirror?.skipBelow[this.log.partition] ?? 0
   }
 }

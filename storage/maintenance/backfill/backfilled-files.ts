@@ -1,5 +1,5 @@
 /** Backfills one data file: the rewriter derives its typed columns as a flush would now. */
-import { editedAppId } from '../../delta/app-ids.ts'
+import { isEditedByOthers } from '../../delta/table-state.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import type { GrowingColumns } from '../../flush/growing-columns.ts'
 import type { ValuesConfig } from '../../partition/types.ts'
@@ -32,7 +32,7 @@ export async function backfillFile(
 
 /**
  * Warns that a backfill may undo other programs' updates. The Delta log does not say which rows they updated. `rows` counts the rows at
- * risk: those with column values that need not be part of their message, because it is stored as bytes or has a schema with defaults.
+ * risk: those with a schema, whose columns may hold defaults that are not part of their message.
  */
 function warnOfUpdates(
   { name, table }: MaintainedShard,
@@ -43,12 +43,11 @@ function warnOfUpdates(
   const { snapshot } = table
   const message = 'rows that another program has written are typed again; updates of their columns that consumers do not get are undone'
   if (!isOwnDataFile(key)) deps.observer.warn(name, message, { path, rows, version: snapshot.version })
-  const isEdited = snapshot.foreign.editedAt > 0 || snapshot.txn(editedAppId) !== undefined
   // A file that Bayou wrote may be a rewrite of another program's file.
   const mayHaveTheirRows = !isOwnDataFile(key) || marks === '' || parseMarks(marks).includes(foreignMark)
-  if (!isEdited || !mayHaveTheirRows) return
+  if (!isEditedByOthers(snapshot) || !mayHaveTheirRows) return
   const text =
-    `a backfill after version ${snapshot.version} undoes updates that other programs have made to defaults or to rows that are stored as ` +
-    'bytes; compare with that version, and repeat such updates with value = NULL'
+    `a backfill after version ${snapshot.version} undoes updates that other programs have made to columns ` +
+    'that a message lacks, and that its schema has filled with a default; that version still has such updates'
   tell(table, 'updates', noticeOf(table, 'updates') ?? { severity: 'warning', text }, forADay(deps.env.clock))
 }

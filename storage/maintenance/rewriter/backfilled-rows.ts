@@ -1,4 +1,6 @@
 /** Derives the typed columns for the rows of one data file, as a flush would now. */
+import { isEditedByOthers } from '../../delta/table-state.ts'
+import { typingOf } from '../../delta/typing.ts'
 import { mergedBytesMax } from '../../delta/file-weight.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import { encodeGrowing } from '../../flush/growing-columns.ts'
@@ -23,6 +25,8 @@ export async function* backfilledParts(
     file: input,
     partitions: slices?.map(({ partition }) => partition) ?? [null],
     bytesMax: mergedBytesMax,
+    // Another format may put values into columns that were NULL before.
+    edits: isEditedByOthers(snapshot) ? { nullsCount: typingOf(snapshot.metadata)?.swap?.columns !== null } : undefined,
     compression: options.parquetCompression,
   }
   let carried: readonly ColumnPath[] = []

@@ -5,6 +5,7 @@
  */
 import type { Vector } from 'apache-arrow'
 import type { RangeReader } from '../byte-source.ts'
+import { foreignMark, unmarkedMark, untypedMark } from '../../values/auto/marks.ts'
 import type { ValueField } from '../../values/value-fields.ts'
 import { withNamesOf } from './column-names.ts'
 import { withTypesOf } from './column-types.ts'
@@ -17,7 +18,7 @@ import { templateColumn } from '../format/typed-chunks.ts'
 import type { DeltaField } from './json-text.ts'
 import { rowsThatPrint, templateOf } from './messages/message-templates.ts'
 import { RowMessages, structsOf, withKeys } from './messages/row-messages.ts'
-import type { KeyFields, MessageSchema, Misfits } from './messages/row-messages.ts'
+import type { KeyFields, MessageSchema } from './messages/row-messages.ts'
 import type { Pauses } from '../merge.ts'
 import { openFile } from '../ordered-rows.ts'
 import type { OpenFile } from '../ordered-rows.ts'
@@ -88,7 +89,6 @@ export interface NumberedFile extends WrittenFile {
 export interface NumberedRows {
   readonly files: readonly NumberedFile[]
   readonly nextOffsets: ReadonlyMap<number, number>
-  readonly misfits: Misfits
 }
 
 /** Estimated bytes of a decoded row besides its values. */
@@ -122,7 +122,11 @@ interface PartitionRows {
   /** Rows by the offset that they keep. */
   readonly kept: Map<number, number>
   readonly added: number[]
+  /** Set by `keptApart`. */
+  readonly isEdited?: boolean
 }
+
+type Placed = readonly [partition: number, rows: PartitionRows]
 
 /** Counts the rows that need an offset. Throws ParquetFormatError, UnsupportedColumnError, NotMergeableError, and what the reader throws. */
 export async function countNewRows(reader: RangeReader, placement: CountOptions & Pauses): Promise<NewRows> {
@@ -149,7 +153,7 @@ export async function countNewRows(reader: RangeReader, placement: CountOptions 
         name => placingColumns.has(name),
         span,
         stored => {
-          const view = withKeys(stored, placement.keyFields, keys, { rows: 0 })
+          const view = withKeys(stored, placement.keyFields, keys)
           for (const [partition, { added }] of place(view, deletedIn(file, group, span), placement)) {
             slices++
             if (added.length > 0) counts.set(partition, (counts.get(partition) ?? 0) + added.length)
@@ -172,7 +176,6 @@ export async function numberRows(reader: RangeReader, options: NumberRowsOptions
   const group = file.footer.rowGroups[options.rowGroup]!
   const nextOffsets = new Map(options.nextOffsets)
   const files: NumberedFile[] = []
-  const misfits: Misfits = { rows: 0 }
   for (const span of piecesOf(group)) {
     const others = await spans.vectors(group, name => !ownColumns.has(name), span)
     // Writers fill columns that they do not know with nulls, and a missing column means the same.
@@ -184,24 +187,24 @@ export async function numberRows(reader: RangeReader, options: NumberRowsOptions
     const bySchema =
       options.schema === undefined
         ? nothingBySchema
-        : serialized(await spans.withView(group, name => valueColumns.has(name), span, withoutValue), vectors, options, misfits)
+        : serialized(await spans.withView(group, name => valueColumns.has(name), span, withoutValue), vectors, options)
     const halves = await spans.withView(
       group,
       name => ownColumns.has(name),
       span,
       view => {
         if (options.hasTemplates === true) addTemplates(vectors, view, options.fields, bySchema)
-        const keyed = withKeys(view, options.keyFields, vectors, misfits)
+        const keyed = withKeys(view, options.keyFields, vectors)
         const partitions = [...place(keyed, deletedIn(file, group, span), options)].sort(([a], [b]) => a - b)
         const width = options.sharesFiles ? (options.shardWidth ?? Infinity) : 1
         const parts = [...Map.groupBy(partitions, ([partition]) => Math.floor(partition / width)).values()]
-        return parts.map(part => writeOwnColumns({ view, keyed, vectors, bySchema }, part, nextOffsets, options, columns))
+        return parts.flatMap(part => (options.hasTemplates === true ? keptApart(part, view, vectors) : [part])).map(part => writeOwnColumns({ view, keyed, vectors, bySchema }, part, nextOffsets, options, columns))
       },
     )
     for (const { written, order } of halves) files.push(withOtherColumns(written, vectors, order, options.compression))
     await options.pause?.()
   }
-  return { files, nextOffsets, misfits }
+  return { files, nextOffsets }
 }
 
 /**
@@ -212,20 +215,18 @@ function serialized(
   rows: readonly number[],
   vectors: ReadonlyMap<string, Vector>,
   options: NumberRowsOptions,
-  misfits: Misfits,
 ): SchemaRows {
   const { schema, prefix, columns } = options.schema!
   if (schema === 'json') return { ...nothingBySchema, prefix }
-  const messages = new RowMessages(options.schema!, misfits)
+  const messages = new RowMessages(options.schema!)
   const structAt = structsOf(options.fields, vectors)
   const values = new Map<number, Uint8Array>()
   for (const row of rows) {
     const struct = vectors.get(templateColumn)?.isValid(row) === true ? null : structAt(row)
-    const message = struct && messages.of(struct)
-    if (message !== null) values.set(row, message)
+    if (struct !== null) values.set(row, messages.of(struct))
   }
   const [first] = values.values()
-  const template = first === undefined || options.hasTemplates !== true ? null : templateOf(schema, columns, first, prefix.length)
+  const template = first === undefined || schema === 'none' || options.hasTemplates !== true ? null : templateOf(schema, columns, first, prefix.length)
   const printed = template === null ? [] : rowsThatPrint(template, values, vectors)
   for (const row of printed) values.delete(row)
   return { ...nothingBySchema, values, templates: new Map(printed.map(row => [row, template!])) }
@@ -261,15 +262,25 @@ function place(view: RowView, isDeleted: (row: number) => boolean, placement: Ro
   return partitions
 }
 
+/** If rows that were records before may have been updated, they get a file of their own, in which a backfill looks for updates. */
+function keptApart(partitions: readonly Placed[], view: RowView, vectors: ReadonlyMap<string, Vector>): (readonly Placed[])[] {
+  const hasBytes = partitions.some(([, { kept }]) => kept.values().some(row => lengthAt(view.value, row) >= 0))
+  if (!hasBytes || vectors.size === 0) return [partitions]
+  const old = partitions.flatMap(([at, { kept }]): Placed[] => (kept.size === 0 ? [] : [[at, { kept, added: [], isEdited: true }]]))
+  const fresh = partitions.flatMap(([at, { added }]): Placed[] => (added.length === 0 ? [] : [[at, { kept: new Map(), added }]]))
+  return fresh.length === 0 ? [old] : [old, fresh]
+}
+
 /** Advances `nextOffsets`. `order` has the row of the piece for each row of the file. */
 function writeOwnColumns(
   { view, keyed, vectors, bySchema }: Piece,
-  partitions: readonly (readonly [number, PartitionRows])[],
+  partitions: readonly Placed[],
   nextOffsets: Map<number, number>,
   { fields, timestampMs, sharesFiles, compression }: NumberRowsOptions,
   columns: RowColumns,
 ): { readonly written: NumberedFile; readonly order: Int32Array } {
   const writer = new TopicFileWriter(columns, { compression, rowGroupBytes: Infinity })
+  if (partitions[0]![1].isEdited === true) writer.marks.add([untypedMark, foreignMark, unmarkedMark])
   const documentAt = documentBytes(fields, vectors, { partitionValues: {} })
   const templates = vectors.get(templateColumn)
   const valueOf = (row: number): Uint8Array | null => {

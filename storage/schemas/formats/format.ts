@@ -23,8 +23,6 @@ export interface Format {
   parse(source: SchemaSource): ParsedSchema
   /** Returns why data of the writer's schema may be unreadable with the reader's; empty if they are compatible. */
   compare(reader: SchemaSource, writer: SchemaSource): readonly string[]
-  /** For compatible schemas: returns the problems that `compare` tolerates because Confluent's registry does. */
-  warn?(reader: SchemaSource, writer: SchemaSource): readonly string[]
 }
 
 /** The flaw of a schema whose references bring versions of a type that are encoded differently. */

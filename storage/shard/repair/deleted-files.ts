@@ -144,7 +144,16 @@ async function refillGaps(
   const bytesMax = shard.table.snapshot.layout.sharesFiles ? Infinity : commitBytesMax(shard)
   let next: Refill[] = []
   let bytes = 0
-  for (const refill of refills.filter(one => !isLost(one))) {
+  const due = refills.filter(one => !isLost(one))
+  // A file with a deletion vector is written alone, so that the vector fits its successor.
+  const alone = new Set<Refill>()
+  for (const [key, same] of Map.groupBy(due, ({ gap }) => gap.files[0]!.key)) {
+    if (same[0]!.gap.files[0]!.deletionVector === null) continue
+    if (due.some(({ gap }) => gap.files.length > 1 && gap.files.some(file => file.key === key))) continue
+    await replace(shard, same, deps)
+    for (const refill of same) alone.add(refill)
+  }
+  for (const refill of due.filter(one => !alone.has(one))) {
     next.push(refill)
     bytes += refill.planned.run.bytes
     if (bytes < bytesMax) continue
@@ -214,10 +223,13 @@ async function replace(shard: RepairedShard, refills: readonly Refill[], deps: R
   const { env, warn } = deps
   const files = await whileLed(shard, env, () => deps.files.write(shard, runs, { withoutGone: false }))
   const [nowMs, arrivedMs] = [env.clock.now(), lastArrivalMs([...missing.values()])]
+  const thinned = [...missing.keys()].flatMap(key => shard.table.snapshot.fileByKey(key) ?? []).filter(file => file.deletionVector !== null)
+  const isSame = missing.size === 1 && files.length === 1 && files[0]!.rows === thinned[0]?.records
+  const deleted = isSame && { deletionVector: thinned[0]!.deletionVector! }
   const change = {
     commitId: env.uuid(),
     operation: 'OPTIMIZE' as const,
-    adds: addActions(files, nowMs, () => arrivedMs).map(add => ({ ...add, dataChange: false })),
+    adds: addActions(files, nowMs, () => arrivedMs).map(add => ({ ...add, ...deleted, dataChange: false })),
     removes: Array.from(missing.values(), file => removalOf(file, false, nowMs)),
     txns: [],
     ...columnsOf(files),
@@ -226,6 +238,8 @@ async function replace(shard: RepairedShard, refills: readonly Refill[], deps: R
   while (outcome.kind === 'suspended' && (await shard.scope.sleep(SUSPENDED_RETRY_MS))) outcome = await commitWhileLed(shard, env, change)
   if (outcome.kind === 'closed' || !isApplied(outcome)) return await deps.files.discard(shard, files)
   await shard.committedFiles.settle(files.flatMap(inMemory))
+  if (thinned.length > 0 && !isSame)
+    shard.table.report('rows that another program deleted are back, because their file was lost; repeat the DELETE', { path: thinned[0]!.path })
   warn('another program deleted data files soon after their commit; their records were written again from the write-ahead log', {
     topic: shard.name,
     files: missing.size,

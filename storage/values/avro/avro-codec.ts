@@ -142,7 +142,8 @@ class AvroCodec implements Codec {
       print: () => {
         let index = 0
         while (index < guides.length && (guides[index]?.level() ?? 0) <= depth) index++
-        if (index === guides.length) index = Math.max(0, nullBranch)
+        if (index === guides.length) index = nullBranch
+        if (index < 0) throw malformed
         const taken = branches[index]!
         putInt(site, index)
         for (const branch of filled) if (branch !== taken) skipEntries(branch.leaves)

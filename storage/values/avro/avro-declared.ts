@@ -14,6 +14,7 @@ import { readTimeAt, setTime, timeSpellings } from '../json-forms/times.ts'
 import type { Part, Site } from '../layout/codec.ts'
 import { longOf } from '../layout/leaf-cursor.ts'
 import type { LeafCursor } from '../layout/leaf-cursor.ts'
+import { malformed } from '../layout/wire-input.ts'
 import type { WireInput } from '../layout/wire-input.ts'
 import { putZigzag } from '../layout/wire-output.ts'
 import type { LeafColumn, LeafValues } from '../leaf-column.ts'
@@ -35,7 +36,9 @@ export function declaredPart(site: Site, type: AvroDeclared, leaf: LeafCursor, p
 
 /** The part for `epoch-nanos` with a second column, named `beside`, for the nanoseconds that the TIMESTAMP cannot hold. */
 export function nanosPart(site: Site, beside: string, path: ColumnPath): Part {
-  return nanos(site, site.leaf('micros', path), site.leaf('long', [...path.slice(0, -1), beside]), path)
+  const leaf = site.leaf('micros', path)
+  leaf.isRequired = true
+  return nanos(site, leaf, site.leaf('long', [...path.slice(0, -1), beside]), path)
 }
 
 /** If the number just read stands for an infinity, stores it and returns true. */
@@ -99,7 +102,11 @@ function span(places: number, bits: 32 | 64): Conversion {
       const low = bits === 32 ? readInt(input) : input.zigzag()
       return setScaled(column, entry, longOf(low, input.high), places) ? oneSpelling : null
     },
-    printer: () => (out, leaf, entry) => putLong(out, BigInt.asIntN(bits, rescaled(unscaledAt(leaf, entry), 9, places))),
+    printer: () => (out, leaf, entry) => {
+      const count = rescaled(unscaledAt(leaf, entry), 9, places)
+      if (BigInt.asIntN(bits, count) !== count) throw malformed
+      putLong(out, count)
+    },
   }
 }
 
@@ -165,8 +172,9 @@ const conversions: Readonly<Record<Exclude<AvroDeclared, `epoch-${string}`>, Con
     zero: new Uint8Array(16),
     read: (input, column, entry) => setText(column, entry, guidOf(input.bytes.subarray(input.take(16), input.at))),
     printer: () => (out, leaf, entry) => {
-      const bytes = Buffer.alloc(16)
-      bytes.write(textAt(leaf, entry).replaceAll('-', ''), 'hex')
+      const digits = textAt(leaf, entry).replaceAll('-', '')
+      if (!/^[\da-f]{32}$/i.test(digits)) throw malformed
+      const bytes = Buffer.from(digits, 'hex')
       out.append(bytes, 0, 16)
     },
   },
@@ -178,7 +186,8 @@ const conversions: Readonly<Record<Exclude<AvroDeclared, `epoch-${string}`>, Con
       return setText(column, entry, `P${months}M${wholeDays}DT${millis / 1000}S`)
     },
     printer: () => (out, leaf, entry) => {
-      const [, months = 0, wholeDays = 0, seconds = 0] = /^P(\d+)M(\d+)DT([\d.]+)S$/.exec(textAt(leaf, entry)) ?? []
+      const [, months, wholeDays, seconds] = /^P(\d+)M(\d+)DT([\d.]+)S$/.exec(textAt(leaf, entry)) ?? []
+      if (seconds === undefined) throw malformed
       out.append(new Uint8Array(Uint32Array.of(Number(months), Number(wholeDays), Math.round(Number(seconds) * 1000)).buffer), 0, 12)
     },
   },

@@ -4,6 +4,7 @@ import { isAvroDeclared } from '../declared/declared-types.ts'
 import { setSymbol } from '../layout/codec.ts'
 import type { Part, Site } from '../layout/codec.ts'
 import type { ColumnType } from '../layout/column-layout.ts'
+import { required } from '../layout/leaf-cursor.ts'
 import type { LeafCursor } from '../layout/leaf-cursor.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
 import { malformed } from '../layout/wire-input.ts'
@@ -13,11 +14,14 @@ import { declaredPart } from './avro-declared.ts'
 import { readBoolean, readInt, skipAvro } from './avro-skip.ts'
 
 export function avroLeaf(site: Site, type: ColumnType & LeafKind, path: ColumnPath): Part {
-  return site.scalar(type, path, leaf => {
+  const part = site.scalar(type, path, leaf => {
     if (isAvroDeclared(type)) return declaredPart(site, type, leaf, path)
     const [read, print] = typeof type === 'string' ? scalar(site, type, leaf, path) : sized(site, type, leaf, path)
     return { leaves: [leaf], read, print }
   })
+  // For these types, NULL also stands for an empty text or a value without bytes.
+  const mayBeEmpty = type === 'iso-date' || type === 'iso-timestamp' || (type[0] === 'raw' && type[1] === '')
+  return mayBeEmpty ? part : required(part)
 }
 
 type Pair = readonly [read: Part['read'], print: Part['print']]
@@ -101,8 +105,7 @@ function sized(site: Site, type: Exclude<ColumnType & LeafKind, string>, leaf: L
       return [(row, repetition) => leaf.setBytes(row, repetition, input, input.take(type[1])), () => printFixed(site, leaf, type[1])]
     case 'decimal':
       return decimal(site, leaf, path, type[2])
-    case 'raw': {
-      const zero = Buffer.from(type[1], 'hex')
+    case 'raw':
       return [
         (row, repetition) => {
           const start = input.at
@@ -111,28 +114,18 @@ function sized(site: Site, type: Exclude<ColumnType & LeafKind, string>, leaf: L
         },
         () => {
           const entry = leaf.next()
-          if (entry >= 0) return leaf.append(site.out, entry, leaf.lengthOf(entry))
-          site.spend(zero.length)
-          site.out.append(zero, 0, zero.length)
+          leaf.append(site.out, entry, leaf.lengthOf(entry))
         },
       ]
-    }
     default:
       return type satisfies never
   }
 }
 
-/** A value of another length is truncated, or padded with zeros. */
 function printFixed(site: Site, leaf: LeafCursor, size: number): void {
-  const { out } = site
   const entry = leaf.next()
-  const end = out.used + size
-  leaf.append(out, entry, Math.min(size, leaf.lengthOf(entry)))
-  if (out.used === end) return
-  site.spend(end - out.used)
-  out.reserve(end - out.used)
-  out.bytes.fill(0, out.used, end)
-  out.used = end
+  if (leaf.lengthOf(entry) !== size) throw malformed
+  leaf.append(site.out, entry, size)
 }
 
 function decimal(site: Site, leaf: LeafCursor, path: ColumnPath, size: number | undefined): Pair {
@@ -150,12 +143,12 @@ function decimal(site: Site, leaf: LeafCursor, path: ColumnPath, size: number | 
     () => {
       const { out } = site
       const entry = leaf.next()
-      const needed = entry < 0 ? 1 : unscaledLength(leaf.values, entry)
+      const needed = unscaledLength(leaf.values, entry)
       const length = size ?? needed
+      if (needed > length) throw malformed
       if (size === undefined) putInt(site, length)
       out.reserve(length)
-      if (entry < 0 || needed > length) out.bytes.fill(0, out.used, out.used + length)
-      else writeUnscaled(leaf.values, entry, length, out.bytes, out.used)
+      writeUnscaled(leaf.values, entry, length, out.bytes, out.used)
       out.used += length
     },
   ]

@@ -115,16 +115,17 @@ export function layoutPrinter(bytes: Uint8Array, leaves: readonly LeafValues[]):
   return {
     leaves: all.filter(leaf => leaf !== undefined),
     print: (out, row) => {
+      const start = out.used
       out.append(prefix, 0, prefix.length)
-      const body = out.used
       if (compiled.bound !== bound) for (const [i, leaf] of (compiled.bound = bound).entries()) site.leaves[i]!.values = leaf
       site.open(out, row)
       try {
         codec.print()
+        return true
       } catch (error) {
-        // A flush never writes so large a row. The consumer gets a value that does not decode, and can continue with the next record.
         faultOf(error)
-        out.used = body
+        out.used = start
+        return false
       }
     },
   }

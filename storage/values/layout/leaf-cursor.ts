@@ -8,6 +8,7 @@ import type { LeafColumn, LeafValues } from '../leaf-column.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
 import { firstEntry } from '../repeats.ts'
 import { CachedView, copyShort, shortMax } from '../short-ranges.ts'
+import { malformed } from './wire-input.ts'
 import type { WireInput } from './wire-input.ts'
 
 export const two32 = 4_294_967_296
@@ -25,17 +26,19 @@ export interface Part {
    * the same bytes, it must call `WireInput.doubt`, which records that printing may differ.
    */
   readonly read: (row: number, repetition: number) => void
-  /** Consumes at least one entry of each leaf. Prints zero or an empty value for NULL. */
+  /** Consumes at least one entry of each leaf. Throws `malformed` for a value, such as another program's, that the format cannot hold. */
   readonly print: () => void
 }
 
-/** The methods for printing consume the next entry, and return zero for NULL. */
+/** The methods for printing consume the next entry. They return zero for NULL, and throw `malformed` for a number that their type cannot hold. */
 export class LeafCursor {
   /** A printer replaces it with a leaf of the same type and path, for other rows. */
   values: LeafValues
   /** The same leaf as `values`, but writable. Only a codec that reads may use it. */
   readonly column: LeafColumn
   readonly depth: number
+  /** If set, printing a NULL throws `malformed`, because zero would be an invented value. */
+  isRequired = false
   /** The upper 32 bits of the last `long`. */
   high = 0
   /** The remainder of the last `quotient`. */
@@ -123,7 +126,9 @@ export class LeafCursor {
   /** Consumes the next entry. Returns its index, or -1 for NULL. */
   next(): number {
     const at = this.#at++
-    return at < this.#end && this.values.levels[at] === this.depth ? at : -1
+    if (at < this.#end && this.values.levels[at] === this.depth) return at
+    if (this.isRequired) throw malformed
+    return -1
   }
 
   /** Returns the length in bytes of an entry that `next` has returned. */
@@ -158,30 +163,33 @@ export class LeafCursor {
   long(): number {
     const low = this.bits()
     if (!this.#isDouble) return low
-    const whole = Math.trunc(this.#double(low)) || 0
-    longs[0] = whole >= 2 ** 63 ? 2n ** 63n - 1n : BigInt(Math.max(whole, -(2 ** 63)))
+    const whole = this.#double(low)
+    if (!Number.isInteger(whole) || Math.abs(whole) > 2 ** 63) throw malformed
+    // The greatest integer has been rounded up.
+    longs[0] = whole === 2 ** 63 ? 2n ** 63n - 1n : BigInt(whole)
     this.high = words[1]!
     return words[0]!
   }
 
-  /** Returns the next integer, clamped to 32 bits. */
   int(): number {
     const low = this.long()
-    return this.high === low >> 31 ? low : this.high < 0 ? -0x80000000 : 0x7fffffff
+    if (this.high !== low >> 31) throw malformed
+    return low
   }
 
-  /** Returns the bits of the next integer, clamped to the unsigned 32-bit range. */
+  /** Returns the bits of an unsigned integer of 32 bits. */
   unsignedInt(): number {
     const low = this.long()
-    return this.high === 0 ? low : this.high < 0 ? 0 : -1
+    if (this.high !== 0) throw malformed
+    return low
   }
 
-  /** Like `bits`, for a DECIMAL that is clamped to the unsigned 64-bit range. */
+  /** Like `bits`, for a DECIMAL that holds an unsigned integer. */
   unsignedLong(): number {
     const at = this.next() * 4
     const { words: all } = this.values
-    if (at < 0 || all[at + 3]! < 0) return (this.high = 0)
-    if ((all[at + 2]! | all[at + 3]!) !== 0) return (this.high = -1)
+    if (at < 0) return (this.high = 0)
+    if ((all[at + 2]! | all[at + 3]!) !== 0) throw malformed
     this.high = all[at + 1]!
     return all[at]!
   }
@@ -229,6 +237,12 @@ export class LeafCursor {
     words[1] = this.high
     return doubles[0]!
   }
+}
+
+/** Makes the part fail to print NULL. */
+export function required(part: Part): Part {
+  for (const leaf of part.leaves) leaf.isRequired = true
+  return part
 }
 
 export function longOf(low: number, high: number): bigint {

@@ -1,6 +1,7 @@
 /** The symbols of an enum, by number and by the text in a column. */
 import type { EnumType } from './layout.ts'
 import type { LeafCursor } from './leaf-cursor.ts'
+import { malformed } from './wire-input.ts'
 
 interface EnumSymbol {
   readonly text: Uint8Array
@@ -32,8 +33,8 @@ export class Symbols {
   }
 
   /**
-   * Consumes the next entry of the column `leaf`, and returns the number of its symbol. For an unknown symbol, returns its text as a number
-   * if `hasDigits`, or else 0.
+   * Consumes the next entry of the column `leaf`, and returns the number of its symbol. With `hasDigits`, the text may also be a
+   * number. Throws `malformed` for any other text.
    */
   next(leaf: LeafCursor, hasDigits: boolean): number {
     const entry = leaf.next()
@@ -46,7 +47,9 @@ export class Symbols {
       while (same < length && text[same] === bytes[start + same]) same++
       if (same === length && text.length === length) return number
     }
-    return hasDigits && length <= 11 ? Number(String.fromCharCode(...bytes.subarray(start, start + length))) | 0 : 0
+    const digits = hasDigits && length <= 11 ? String.fromCharCode(...bytes.subarray(start, start + length)) : ''
+    if (String(Number(digits) | 0) !== digits) throw malformed
+    return Number(digits)
   }
 }
 

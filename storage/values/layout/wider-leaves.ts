@@ -7,6 +7,7 @@ import { setUnscaled, unscaledAt } from '../decimals.ts'
 import { LeafColumn } from '../leaf-column.ts'
 import type { LeafType, LeafValues } from '../leaf-column.ts'
 import type { LeafCursor, Part } from './leaf-cursor.ts'
+import { malformed } from './wire-input.ts'
 import type { WireInput } from './wire-input.ts'
 
 const words = new Int32Array(2)
@@ -44,7 +45,8 @@ export function widened(part: Part, narrow: LeafCursor, wide: LeafCursor, input:
       else if (wide.values.type === 'double') column.setWords(0, wide.long(), wide.high)
       else {
         const entry = wide.next()
-        if (entry < 0 || !setInteger(column, 0, integerAt(wide.values, entry) / factor)) column.setNull(0, 0)
+        const value = entry < 0 ? 0n : integerAt(wide.values, entry)
+        if (value % factor !== 0n || !setInteger(column, 0, value / factor)) throw malformed
       }
       narrow.open(0)
       part.print()

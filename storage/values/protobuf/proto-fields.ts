@@ -6,6 +6,7 @@ import { guideOf, setNulls, skipEntries, withEntries } from '../layout/codec.ts'
 import type { Part, Site } from '../layout/codec.ts'
 import { absentValueOf, hasDefault } from '../layout/layout.ts'
 import type { FieldMode } from '../layout/layout.ts'
+import { required } from '../layout/leaf-cursor.ts'
 import type { LeafCursor } from '../layout/leaf-cursor.ts'
 import { malformed } from '../layout/wire-input.ts'
 import type { WireInput } from '../layout/wire-input.ts'
@@ -18,7 +19,7 @@ export interface FieldOptions {
   readonly oneof?: number | undefined
   /** The wire type and the part for one value, which in a repeated field is one element. */
   readonly wire: number
-  readonly value: Part
+  readonly value: Part & { readonly isScalar?: boolean }
   /** The length of the path of the column. */
   readonly depth: number
   /** The repetition level of further elements; 0 if the field is not repeated. */
@@ -79,6 +80,8 @@ export class Field {
     this.#repetition = repetition
     this.#isImplicit = mode === 'implicit' && !this.isRepeated
     this.#isRequired = mode === 'required'
+    // Only a message may be present although its columns are NULL.
+    if ((this.#isRequired || this.isRepeated) && value.isScalar === true) required(value)
     this.#moved = withEntries(value.leaves)
     this.isAbsent = this.#moved.length === 0 && !this.#isImplicit && !this.#isRequired
   }

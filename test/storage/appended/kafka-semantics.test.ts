@@ -151,18 +151,18 @@ test('compaction by key rests while the only dirty rows of a file are appended o
   assert.deepEqual([planAt(2), planAt(10)?.endOffset], [null, 10])
 })
 
-test('a file that may not be read holds up no later rows, and follows them when it may', () =>
+test('a file that may not be read holds up later rows, which follow it when it may', () =>
   Scene.run(1, {}, async scene => {
     const add = await scene.other.write([{ id: 'denied', partition: 0 }])
     scene.faults.rules = [{ prefix: `${location}/${add.path}`, failBefore: 1, error: 'denied' }, slowStore]
     await scene.other.append([], add)
     await scene.other.append([{ id: 'a', partition: 0 }])
     await scene.pass(100_000)
-    assert.deepEqual(placesOf(scene.consumed), ['a 0/0'])
-    assert.match(scene.incidents.join(), /^a file that another program wrote may not be read; later rows pass it/)
+    assert.deepEqual(placesOf(scene.consumed), [])
+    assert.match(scene.incidents.join(), /^a file that another program wrote may not be read; later appended rows wait/)
     scene.faults.rules = [slowStore]
     await scene.pass(120_000)
-    await scene.check(['a', 'denied'])
+    assert.deepEqual(placesOf(scene.consumed), ['a 0/1', 'denied 0/0'])
   }))
 
 test('small files with many row groups share the limit of a hand-over', () =>

@@ -21,6 +21,9 @@ interface Stage {
   readonly start: (through?: ObjectStore) => Promise<AttachedTable>
   /** The records that a broker serves after its start, separated by spaces. */
   readonly records: (fromOffset?: number) => Promise<string>
+  readonly acceptedVersion: () => number
+  /** Asserts that the topic stops for this reason, and follows its advice. */
+  readonly accept: (reason: RegExp, table?: AttachedTable) => Promise<void>
 }
 
 /** Runs a test on a table whose rows `a0 b1 c2` have offsets. */
@@ -28,8 +31,19 @@ function staged<T>(run: (stage: Stage) => Promise<T>, seed = 1): Promise<T> {
   const env = new SimEnv(seed)
   const store = new MemoryStore({ clock: env.clock })
   const rows = new RowTable(store)
+  let accepted = -1
+  const acceptedVersion = (): number => accepted
+  const accept = async (reason: RegExp, given?: AttachedTable): Promise<void> => {
+    const table = given ?? (await start())
+    const { end } = table
+    await assert.rejects(table.poll(), ({ message }: Error) => {
+      accepted = Number(/has stopped.*bayou\.attach\.accept\.version=(\d+)$/.exec(message)![1])
+      return reason.test(message)
+    })
+    assert.equal(table.end, end)
+  }
   const start = async (through: ObjectStore = store): Promise<AttachedTable> => {
-    const table = attachedTable(through, env, { key: 'k' })
+    const table = attachedTable(through, env, { key: 'k' }, { acceptedVersion })
     await table.open()
     return table
   }
@@ -38,7 +52,7 @@ function staged<T>(run: (stage: Stage) => Promise<T>, seed = 1): Promise<T> {
     await rows.create()
     await rows.append('a0', 'b1', 'c2')
     await (await start()).poll()
-    return await run({ env, store, rows, start, records })
+    return await run({ env, store, rows, start, records, acceptedVersion, accept })
   }
   return env.run(all(), 30 * 86_400_000)
 }
@@ -68,22 +82,24 @@ test('with deletion vectors moved rows keep their offsets, and restored rows are
     assert.equal(await records(), '1:b1 2:c2 3:a- 4:a0')
   }))
 
-test('after a VACUUM without retention, optimised rows do not come again, and those of an overwrite are not lost', () =>
-  staged(async ({ rows, start, records }) => {
+test('a VACUUM without retention stops the topic; once accepted, optimised rows do not come again, and those of an overwrite are not lost', () =>
+  staged(async ({ rows, start, records, accept }) => {
     await rows.optimize()
     await rows.optimize()
     await rows.vacuum()
+    await accept(/files are deleted or damaged/)
     assert.equal(await records(3), '')
     assert.match((await start()).map.incidents[0]!.text, /cannot be compared: .*files are deleted or damaged/)
     await rows.become([await rows.file(['x7', 'y8'])])
     await rows.vacuum()
+    await accept(/files are deleted or damaged/)
     assert.equal(await records(3), '3:x7 4:y8')
   }))
 
-test('a rewrite is compared in up to four passes, and the topic tells of a larger one for a week, also after a restart', () =>
-  staged(async ({ env, store, rows, start }) => {
+test('a rewrite is compared in up to four passes, and a larger one stops the topic, which tells of it for a week once it is accepted', () =>
+  staged(async ({ env, store, rows, start, acceptedVersion, accept }) => {
     const reasons: unknown[] = []
-    const table = attachedTable(store, env, { key: 'k' }, { matchRowsMax: 1, warn: (_, { reason }) => void reasons.push(reason) })
+    const table = attachedTable(store, env, { key: 'k' }, { matchRowsMax: 1, acceptedVersion, warn: (_, { reason }) => void reasons.push(reason) })
     const incidents = async (): Promise<string> =>
       noticesOfIncidents((await start()).map.incidents, env.clock.now())
         .map(({ text }) => text)
@@ -96,7 +112,9 @@ test('a rewrite is compared in up to four passes, and the topic tells of a large
     assert.deepEqual(await consume(store, table), ['0:a0', '2:c2', '3:d3', '4:e4', '5:b-'])
     assert.deepEqual([reasons, await incidents()], [[], ''])
     await rows.append('f5')
+    await table.poll()
     await rows.optimize()
+    await accept(/attach.match.rows.max/, table)
     assert.equal((await consume(store, table, 7)).length, 5)
     assert.match(reasons.join(), /attach.match.rows.max/)
     // So many entries lead to a snapshot.
@@ -117,14 +135,15 @@ test('a key that has a row in the oldest file of a large table gets no tombstone
   }))
 
 for (const how of ['deleted', 'damaged']) {
-  test(`if a file that may have the key is ${how}, there is no tombstone, and the topic says so`, () =>
-    staged(async ({ store, rows, start }) => {
+  test(`if a file that may have the key is ${how}, the topic stops, and goes on without the tombstone if that is accepted`, () =>
+    staged(async ({ store, rows, start, accept }) => {
       await rows.append('a3', 'd4')
       const table = await start()
       await table.poll()
       const { path, size } = rows.files[0]!.add
       await (how === 'deleted' ? store.delete([`${source}/${path}`]) : store.put(`${source}/${path}`, [Buffer.alloc(size)]))
       await rows.become([rows.files[0]!, await rows.file(['d4'])], 'MERGE')
+      await accept(/get no tombstone/, table)
       assert.deepEqual(await consume(store, table, 3), ['4:d4'])
       assert.match(table.map.incidents[0]!.text, /get no tombstone: a file that may have them cannot be read \(version: 3/)
     }))
@@ -148,15 +167,19 @@ test('the key survives RENAME COLUMN', () =>
   }))
 
 for (const commits of [1, 3]) {
-  test(`a table that is deleted and created again with ${commits} commits continues the topic`, () =>
-    staged(async ({ env, store, start }) => {
-      const table = await start()
-      await table.poll()
+  test(`a table that is deleted and created again with ${commits} commits continues the topic, unless keys would lack tombstones`, () =>
+    staged(async ({ env, store, start, accept }) => {
+      const [table, keyless] = [await start(), attachedTable(store, env, {}, { store: new MemoryStore({ clock: env.clock }) })]
+      await keyless.open()
+      await Promise.all([table.poll(), keyless.poll()])
       await store.delete((await store.list(source)).map(({ key }) => key))
       const rows = new RowTable(store, 'second')
       await rows.create()
       for (let n = 0; n < commits; n++) await rows.append(`x${n}`)
       await env.clock.sleep(60_000)
+      await keyless.poll()
+      assert.equal(keyless.end, 3 + commits)
+      await accept(/cannot be compared/, table)
       assert.deepEqual(await consume(store, table), ['3:x0', '4:x1', '5:x2'].slice(0, commits))
     }))
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
+import { deletionVectorKey } from '../../../storage/delta/deletion-vector.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import type { Env } from '../../../storage/env.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
@@ -11,6 +12,7 @@ import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { dataFilesIn } from '../../support/table-rows.ts'
+import { deletionVectorFile, deletionVectorOf, foreign, location } from '../delta/support.ts'
 import { batchOf, textsOf } from '../partition/support.ts'
 import type { EngineOptions } from '../../../storage/engine/engine-dependencies.ts'
 import { Door, TestBroker, keysOf, commitMergeWithoutFile } from './support.ts'
@@ -102,6 +104,22 @@ for (const [when, waitMs] of [
     assert.deepEqual([...next.journal.state.incarnations.keys()], [next.engine.incarnation], 'the lane of the dead broker is retired')
   })
 }
+
+simulated('a row that a deletion vector hides stays deleted when its file is written again', async (env, store) => {
+  const topic = await flushAndKill(env, store)
+  const table = new DeltaTable(store, env, location, { checkpoints: new InlineCheckpointEngine() })
+  await table.load()
+  const { path, bytes: size, partitionValues } = table.snapshot.files(0)[0]!
+  const [common, data] = [{ path, size, dataChange: true, partitionValues }, deletionVectorOf([1])]
+  const deletionVector = { storageType: 'u', pathOrInlineDv: 'ab^-aqEH.-t@S}K{vb[*k^', offset: 1, sizeInBytes: data.length, cardinality: 1 }
+  const stats = JSON.stringify({ numRecords: 2, minValues: { partition: 0, offset: 0 }, maxValues: { partition: 0, offset: 1 }, nullCount: { partition: 0, offset: 0 } })
+  await deleteDataFiles(store)
+  await store.put(deletionVectorKey(location, deletionVector)!, [deletionVectorFile(data)])
+  await foreign(store, table.snapshot.version + 1, { removes: [common], adds: [{ ...common, modificationTime: 1, stats, deletionVector }] }, 'DELETE')
+  const next = await TestBroker.start(env, store, settings)
+  await env.clock.sleep(3000)
+  assert.deepEqual(await textsOf(next.log(topic), 0), ['a'])
+})
 
 simulated('the clock of the dead broker was hours behind: its last commit is checked all the same', async (env, store) => {
   const { broker, kill } = await mortalBroker(env, store)

@@ -57,11 +57,12 @@ async function plan(declaration: SchemaDeclaration, context: PlanContext): Promi
       ...(setsLevel ? [changeText('compatibility', level, compatibility)] : []),
       ...(registers ? [changeText('version', latest, (state.find(subject, 'latest', true)?.version ?? 0) + 1)] : []),
     ],
-    warnings: awaited === undefined ? (verdict?.warnings ?? []) : [`The schema cannot be checked until ${awaited.subject} is applied.`],
+    warnings: awaited === undefined ? [] : [`The schema cannot be checked until ${awaited.subject} is applied.`],
     async apply() {
       for (const need of needs) caller.noteChange(need)
       if (setsLevel) await registry.log.write(current => configChange(current, subject, { level: compatibility }))
-      return registers ? ((await registry.register(subject, submission, { owner: caller.holder })).warnings ?? []) : []
+      if (registers) await registry.register(subject, submission, { owner: caller.holder })
+      return []
     },
   }
 }

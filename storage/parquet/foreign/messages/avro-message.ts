@@ -1,5 +1,5 @@
 /**
- * Writes the columns of a row as Avro. NULL in a field that cannot be null becomes the default of the field, or else zero or an empty value.
+ * Writes the columns of a row as Avro. NULL in a field that cannot be null becomes the default of the field, if it has one.
  *
  * Source: the Avro specification 1.12, "Binary Encoding" and "Records".
  */
@@ -18,6 +18,7 @@ import {
   inField,
   integerOf,
   memberOf,
+  present,
   scaledOf,
   textOf,
   timeOf,
@@ -47,17 +48,17 @@ export class AvroMessages {
     else this.#value(root, isRecord(root) ? row : memberOf(row, 'value'), 0)
   }
 
-  #value(reference: LayoutType, cell: Cell | null, depth: number): void {
+  #value(reference: LayoutType, given: Cell | null, depth: number): void {
     const out = this.#out
     out.count(depth)
     const type = resolved(reference, this.#layout)
-    if (typeof type !== 'string') return this.#complex(reference, type, cell, depth + 1)
+    if (typeof type !== 'string') return this.#complex(reference, type, given, depth + 1)
     if (type === 'null') return
+    const cell = present(given)
     if (isAvroDeclared(type)) return out.put(declaredAvro(type, cell))
-    if (type === 'rest') return cell === null ? undefined : out.put(bytesOf(cell))
-    if (type === 'float' || type === 'double') return out.float(cell === null ? 0 : floatOf(cell), type === 'float' ? 4 : 8)
-    if (cell === null) out.zeros(1)
-    else if (type === 'boolean') out.varint(Number(booleanOf(cell)))
+    if (type === 'rest') return out.put(bytesOf(cell))
+    if (type === 'float' || type === 'double') return out.float(floatOf(cell), type === 'float' ? 4 : 8)
+    if (type === 'boolean') out.varint(Number(booleanOf(cell)))
     else if (type === 'string') this.#bytes(Buffer.from(textOf(cell)))
     else if (type === 'bytes') this.#bytes(bytesOf(cell))
     else if (type === 'date') out.zigzag(daysOf(cell))
@@ -81,18 +82,18 @@ export class AvroMessages {
         return this.#value(type[1][1 - nothing]![1], cell, depth)
       }
       case 'array':
-        return this.#block(cell === null ? [] : elementsOf(cell), element => this.#value(type[1], element, depth))
+        return this.#block(elementsOf(present(cell)), element => this.#value(type[1], element, depth))
       case 'map':
-        return this.#block(cell === null ? [] : entriesOf(cell), ([key, value]) => {
+        return this.#block(entriesOf(present(cell)), ([key, value]) => {
           this.#value('string', key, depth)
           this.#value(type[2], value, depth)
         })
       case 'enum':
-        return cell === null ? out.zeros(1) : this.#symbol(type[1], textOf(cell))
+        return this.#symbol(type[1], textOf(present(cell)))
       case 'fixed':
-        return cell === null ? out.zeros(type[1]) : this.#fixed(bytesOf(cell), type[1])
+        return this.#fixed(bytesOf(present(cell)), type[1])
       case 'decimal': {
-        const bytes = twosComplement(cell === null ? 0n : scaledOf(cell, type[1]), type[2] ?? 1)
+        const bytes = twosComplement(scaledOf(present(cell), type[1]), type[2] ?? 1)
         return type[2] === undefined ? this.#bytes(bytes) : this.#fixed(bytes, type[2])
       }
     }
@@ -107,19 +108,13 @@ export class AvroMessages {
     this.#out.put(bytes)
   }
 
-  /** `struct` has a field for each branch. Without a value, the branch is null or else the first one. */
+  /** `struct` has a field for each branch. Without a value, the branch is null. */
   #branch(branches: readonly LayoutField[], struct: Cell | null, depth: number): void {
     const cells = branches.map(([name, type]) => (type === 'null' ? null : memberOf(struct, name)))
     if (cells.filter(cell => cell !== null).length > 1) throw new MisfitError('several branches of a union have a value')
-    if (branches.length === 0) throw new MisfitError('a union has no branches')
     const given = cells.findIndex(cell => cell !== null)
-    const index =
-      given >= 0
-        ? given
-        : Math.max(
-            0,
-            branches.findIndex(branch => branch[1] === 'null'),
-          )
+    const index = given >= 0 ? given : branches.findIndex(branch => branch[1] === 'null')
+    if (index < 0) throw new MisfitError('no branch of a union has a value')
     const [name, type] = branches[index]!
     this.#out.zigzag(index)
     inField(name, () => this.#value(type, cells[index]!, depth))

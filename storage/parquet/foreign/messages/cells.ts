@@ -26,6 +26,12 @@ export function cellOf(type: DeltaType, value: unknown): Cell | null {
   return value === null || value === undefined ? null : { type, value }
 }
 
+/** Throws MisfitError for NULL. */
+export function present(cell: Cell | null): Cell {
+  if (cell === null) throw new MisfitError('it is NULL, and the schema has no default for it')
+  return cell
+}
+
 export function typeNameOf({ type }: Cell): string {
   return type.kind === 'primitive' ? type.name : type.kind
 }

@@ -29,7 +29,7 @@ const out = new PrintedBytes(256)
 const printers = new Map<string, { readonly column: LeafColumn; readonly print: () => void }>()
 
 /** Encodes a cell in Avro. This function and `declaredProtobuf` return bytes that are valid until the next call, and throw MisfitError. */
-export function declaredAvro(type: AvroDeclared, cell: Cell | null): Uint8Array {
+export function declaredAvro(type: AvroDeclared, cell: Cell): Uint8Array {
   return printed(type, cell, column => {
     const site = new Site({ format: 'avro', root: 'null', types: [] }, { enums: [] }, () => column)
     const { print } = avroLeaf(site, type, column.path)
@@ -41,13 +41,12 @@ export function declaredAvro(type: AvroDeclared, cell: Cell | null): Uint8Array 
 }
 
 /** Encodes a cell as the value of a Protobuf field, without the field's tag and length. */
-export function declaredProtobuf(type: ProtoType, cell: Cell | null): Uint8Array {
+export function declaredProtobuf(type: ProtoType, cell: Cell): Uint8Array {
   const conversion = protoConversion(type)
-  if (cell === null) return conversion.zero
   return printed(type, cell, column => conversion.printer(conversion.usual ?? '').bind(null, out, column, 0))
 }
 
-function printed(type: AvroDeclared | ProtoType, cell: Cell | null, printerOf: (column: LeafColumn) => () => void): Uint8Array {
+function printed(type: AvroDeclared | ProtoType, cell: Cell, printerOf: (column: LeafColumn) => () => void): Uint8Array {
   const name = String(type)
   if (!printers.has(name)) {
     const column = new LeafColumn(leafTypeOf(type), [''])
@@ -55,7 +54,7 @@ function printed(type: AvroDeclared | ProtoType, cell: Cell | null, printerOf: (
   }
   const { column, print } = printers.get(name)!
   column.clear(64 * 1024)
-  if (cell !== null) store(name, cell, column)
+  store(name, cell, column)
   out.used = 0
   print()
   return out.bytes.subarray(0, out.used)

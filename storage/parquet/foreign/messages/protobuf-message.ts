@@ -1,5 +1,5 @@
 /**
- * Writes the columns of a row as Protobuf, with its fields in the order of their numbers. NULL leaves a field out, unless it is required.
+ * Writes the columns of a row as Protobuf, with its fields in the order of their numbers. NULL leaves a field out, and does not fit a required one.
  *
  * Source: protobuf.dev, "Encoding".
  */
@@ -16,6 +16,7 @@ import {
   inField,
   integerOf,
   memberOf,
+  present,
   textOf,
   timeOf,
   typeNameOf,
@@ -100,8 +101,8 @@ export class ProtobufMessages {
   }
 
   /** Writes a value without its tag and length. */
-  #value(type: InlineType, cell: Cell | null, depth: number, nanos: Cell | null = null): void {
-    const out = this.#out
+  #value(type: InlineType, given: Cell | null, depth: number, nanos: Cell | null = null): void {
+    const [out, cell] = [this.#out, present(given)]
     out.count(depth)
     if (isProtoDeclared(type) || (typeof type !== 'string' && type[0] === 'decimal')) return out.put(declaredProtobuf(type, cell))
     if (typeof type !== 'string') {
@@ -111,8 +112,7 @@ export class ProtobufMessages {
     }
     const wireType = wireTypeOf(type)
     const length = wireType === wire.fixed32 ? 4 : 8
-    if (cell === null) out.zeros(wireType === wire.sized ? 0 : wireType === wire.varint ? 1 : length)
-    else if (type === 'string') out.put(Buffer.from(textOf(cell)))
+    if (type === 'string') out.put(Buffer.from(textOf(cell)))
     else if (type === 'bytes') out.put(bytesOf(cell))
     else if (type === 'timestamp') this.#timestamp(cell, nanos)
     else if (type === 'boolean') out.varint(Number(booleanOf(cell)))
@@ -157,8 +157,7 @@ function wireTypeOf(type: InlineType): number {
 }
 
 /** Returns the number of an enum value. A number without a symbol is stored in its column as digits. */
-function numberOf([, symbols, numbers = []]: EnumType, cell: Cell | null): bigint | number {
-  if (cell === null) return numbers[0] ?? 0
+function numberOf([, symbols, numbers = []]: EnumType, cell: Cell): bigint | number {
   if (typeof cell.value !== 'string') return integerOf(cell, 32)
   const index = symbols.indexOf(cell.value)
   if (index >= 0) return numbers[index] ?? index

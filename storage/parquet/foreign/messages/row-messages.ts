@@ -15,8 +15,8 @@ import { MessageBytes } from './message-bytes.ts'
 import { ProtobufMessages } from './protobuf-message.ts'
 
 export interface MessageSchema {
-  /** For Protobuf, the root of the layout is the message type. */
-  readonly schema: Layout | 'json'
+  /** For Protobuf, the root of the layout is the message type. `none`: the subject has no usable schema, so no row fits. */
+  readonly schema: Layout | 'json' | 'none'
   /** The id of the schema and the message indexes; empty for a topic whose messages have none. */
   readonly prefix: Uint8Array
 }
@@ -28,46 +28,37 @@ export interface KeyFields {
   readonly schema: MessageSchema | null
 }
 
-/** Rows that do not fit their schema, and are JSON instead. */
-export interface Misfits {
-  rows: number
-  /** Why the first of these rows does not fit. */
-  reason?: string
-}
-
 /** Limit on the total size of the messages of rows that are decoded together. Defaults can make messages far larger than their rows. */
 const BYTES_MAX = 512 * 1024 * 1024
 
 export class RowMessages {
   readonly #schema: MessageSchema
-  readonly #misfits: Misfits
   readonly #out = new MessageBytes()
-  readonly #format: { write(row: Cell): void }
+  readonly #format: { write(row: Cell): void } | null = null
   #bytes = 0
 
-  constructor(schema: MessageSchema, misfits: Misfits) {
+  constructor(schema: MessageSchema) {
     this.#schema = schema
-    this.#misfits = misfits
     const layout = schema.schema
     if (layout === 'json') this.#format = jsonMessages(this.#out)
-    else this.#format = layout.format === 'avro' ? new AvroMessages(layout, this.#out) : new ProtobufMessages(layout, this.#out)
+    else if (layout !== 'none') this.#format = layout.format === 'avro' ? new AvroMessages(layout, this.#out) : new ProtobufMessages(layout, this.#out)
   }
 
-  /** Returns the message for a struct of columns, or null if that does not fit the schema. Throws NotMergeableError. */
-  of(row: Cell): Uint8Array | null {
+  /** Returns the message for a struct of columns. Throws NotMergeableError, as when that does not fit the schema. */
+  of(row: Cell): Uint8Array {
     const { schema, prefix } = this.#schema
     const out = this.#out
     out.restart()
     try {
+      if (this.#format === null) throw new MisfitError('the subject of the topic has no usable schema')
       out.put(prefix)
       this.#format.write(row)
-      if (schema !== 'json' && checkValue(schema, out.bytes, prefix.length, out.used) !== null)
+      if (typeof schema !== 'string' && checkValue(schema, out.bytes, prefix.length, out.used) !== null)
         throw new MisfitError('a BINARY column has no value of its field, or the message has too many values')
     } catch (error) {
       if (!(error instanceof MisfitError)) throw error
-      this.#misfits.rows++
-      this.#misfits.reason ??= error.path.length === 0 ? error.message : `${error.path.join('.').slice(0, 500)}: ${error.message}`
-      return null
+      const reason = error.path.length === 0 ? error.message : `${error.path.join('.').slice(0, 500)}: ${error.message}`
+      throw new NotMergeableError(`a row does not fit the schema (${reason}); update or delete it`)
     }
     if ((this.#bytes += out.used) > BYTES_MAX) throw new NotMergeableError('the messages of the rows are far larger than their columns')
     return Buffer.from(out.bytes.subarray(0, out.used))
@@ -94,13 +85,13 @@ export function structsOf(fields: readonly DeltaField[], vectors: ReadonlyMap<st
 }
 
 /** Returns the view with keys serialized from the key fields for rows that have no key. Throws NotMergeableError. */
-export function withKeys(view: RowView, key: KeyFields | undefined, vectors: ReadonlyMap<string, Vector>, misfits: Misfits): RowView {
+export function withKeys(view: RowView, key: KeyFields | undefined, vectors: ReadonlyMap<string, Vector>): RowView {
   const vector = key && vectors.get(key.field.physicalName)
   if (key === undefined || vector === undefined) return view
   const { type } = key.field
   const cellAt = cellReader(vector)
   const json = jsonWriter(type)
-  const messages = key.schema && new RowMessages(key.schema, misfits)
+  const messages = key.schema && new RowMessages(key.schema)
   const keyAt = (row: number): Uint8Array | null => {
     if (lengthAt(view.key, row) >= 0) return view.key!.bytes.subarray(view.key!.offsets[row], view.key!.offsets[row + 1])
     const value = cellAt(row)

@@ -31,16 +31,14 @@ const unchangeable: readonly (readonly [kind: string | null, ...keywords: string
 const FEW_BRANCHES = 8
 const annotations: ReadonlySet<string> = new Set('title description examples $comment definitions $defs $ref'.split(' '))
 
-/** Without `fillsDefaults`, the reader does not supply the default of a required property that a document lacks. */
-export function jsonProblems(reader: JsonSchema, writer: JsonSchema, { fillsDefaults = true } = {}): string[] {
+export function jsonProblems(reader: JsonSchema, writer: JsonSchema): string[] {
   for (const schema of [reader, writer]) rewriteUnevaluated(schema, new Budget())
-  const problems = new Inclusion(new Map([...reader.targets, ...writer.targets]), fillsDefaults).problems(reader.root, [writer.root])
+  const problems = new Inclusion(new Map([...reader.targets, ...writer.targets])).problems(reader.root, [writer.root])
   return [...new Set(problems.map(({ path, text }) => `at ${path || '/'}, ${text}`))]
 }
 
 class Inclusion {
   readonly #targets: ReadonlyMap<JsonObject, Json>
-  readonly #fillsDefaults: boolean
   readonly #budget = new Budget()
   readonly #patterns = new Patterns(this.#budget)
   readonly #cases: Cases
@@ -53,9 +51,8 @@ class Inclusion {
   readonly #unions = new Map<readonly Json[], { readonly positions: ReadonlyMap<string, number>; last: number }>()
   readonly #texts = new Map<Json, string>()
 
-  constructor(targets: ReadonlyMap<JsonObject, Json>, fillsDefaults: boolean) {
+  constructor(targets: ReadonlyMap<JsonObject, Json>) {
     this.#targets = targets
-    this.#fillsDefaults = fillsDefaults
     this.#cases = new Cases(targets, this.#budget)
   }
 
@@ -169,8 +166,8 @@ class Inclusion {
     const names = new Set([reader, ...parts].flatMap(schema => Object.keys(objectOf(schema['properties']))))
     this.#budget.spend((required.size + names.size) * (1 + parts.length / 10))
     const writersOf = (name: string): Json[] => parts.flatMap(part => this.#propertyOf(part, name, false))
-    const isFilled = (name: string): boolean => this.#fillsDefaults && own(own(reader['properties'], name), 'default') !== undefined
-    const missing = listOf(reader['required']).filter(name => typeof name === 'string' && !required.has(name) && !isFilled(name))
+    // A default does not help: validators do not fill it in.
+    const missing = listOf(reader['required']).filter(name => typeof name === 'string' && !required.has(name))
     const ofProperty = (name: string): readonly Problem[] => {
       const writers = writersOf(name)
       const found = collected(this.#propertyOf(reader, name, true), schema => this.problems(schema, writers))

@@ -27,11 +27,6 @@ export const jsonSchema: Format = {
     return { canonical, normal: printJson(sortedJson(root)), flaw }
   },
   compare: (reader, writer) => jsonProblems(loadJsonSchema(reader), loadJsonSchema(writer)),
-  warn(reader, writer) {
-    if (![reader, ...reader.dependencies].some(({ text }) => text.includes('"default"'))) return []
-    const problems = jsonProblems(loadJsonSchema(reader), loadJsonSchema(writer), { fillsDefaults: false })
-    return problems.map(problem => `${problem}, unless readers fill in its default`)
-  },
 }
 
 /** The draft that the value of `$schema` names. */

@@ -179,22 +179,22 @@ describe('Avro rows that another program has changed', () => {
     self: array('R'),
   })
   const value = { n: 7, s: 'x', e: 'B', f: bytesOf('0102'), u: { string: 'y' }, self: [] }
-  const decoded = (printed: string | null) =>
-    JSON.parse(avscType(schema).toString(avscType(schema).fromBuffer(bytesOf(printed!)))) as unknown
 
-  it('have empty values for NULL', () => {
-    const rows = rowsOf(schema, { ...value, self: [value] })
-    for (const leaf of rows.columns.leaves) leaf.setNull(0, leaf.depth - 1)
-    const empty = { n: 0, s: '', e: 'A', f: '\0\0', u: { long: 0 }, self: [] }
-    assert.deepEqual(decoded(rows.printed()), { ...empty, self: [empty] })
+  it('print nothing for NULL in a field that cannot be null', () => {
+    for (const path of [['n'], ['s'], ['e'], ['f'], ['u', 'string']]) {
+      const rows = rowsOf(schema, value)
+      rows.leaf(...path).setNull(0, path.length - 1)
+      assert.equal(rows.printed(), false, path.join())
+    }
   })
 
-  it('still decode if a value does not fit the schema', () => {
-    const rows = rowsOf(schema, value)
-    rows.leaf('n').setWords(0, 0, 1)
-    rows.leaf('e').setBytes(0, Buffer.from('C'), 0, 1)
-    rows.leaf('f').setBytes(0, Buffer.from('abc'), 0, 3)
-    assert.deepEqual(decoded(rows.printed()), { ...value, n: 2 ** 31 - 1, e: 'A', f: 'ab' })
+  it('print nothing if a value does not fit the schema', () => {
+    for (const name of ['n', 'e', 'f']) {
+      const rows = rowsOf(schema, value)
+      if (name === 'n') rows.leaf(name).setWords(0, 0, 1)
+      else rows.leaf(name).setBytes(0, Buffer.from('abc'), 0, 3)
+      assert.equal(rows.printed(), false, name)
+    }
   })
 
   it('come back from a column that has become DOUBLE, but not from one of another type', () => {
@@ -218,7 +218,7 @@ describe('Avro rows that another program has changed', () => {
     ]
     for (const field of fields) assert.equal(rows.printed(`avro - 0 [["record",[${field}]]]`), null, field.slice(0, 50))
     for (const start of ['avro 0 0', 'avro zz 0', 'avro - 9', 'avro -']) assert.equal(rows.printed(`${start} [["record",[]]]`), null, start)
-    assert.equal(rows.printed('avro 0000000007 0 [["record",[["x",["fixed",2000000000]]]]]'), '')
+    assert.equal(rows.printed('avro 0000000007 0 [["record",[["x",["fixed",2000000000]]]]]'), false)
   })
 })
 

@@ -81,15 +81,16 @@ for (const [name, generate] of Object.entries(formats)) {
     )
 
     it(
-      'print a value of the schema if leaves are missing, and survive edited templates',
+      'print a value of the schema or nothing if leaves are missing, and survive edited templates',
       forSeeds(({ layout, sample }, dice) => {
         const rows = new Rows(dice.pick([6, 1000]))
         if (rows.add(layout, sample().bytes) !== null) return
         const template = rows.template()!
         const some = rows.columns.leaves.filter(() => dice.below(2) === 0)
-        const printed = Buffer.from(rows.printed(template, some)!, 'hex')
+        const text = rows.printed(template, some)!
+        const printed = Buffer.from(text || '', 'hex')
         // An empty BINARY part lacks the required fields of proto2.
-        if (layout.format === 'avro' || !template.includes('"raw"')) assert.equal(checkValue(layout, printed, 0, printed.length), null)
+        if (text !== false && (layout.format === 'avro' || !template.includes('"raw"'))) assert.equal(checkValue(layout, printed, 0, printed.length), null)
         const words = template.split(/("[^"]*"|\d+)/)
         for (let i = 0; i < 20; i++) {
           const other = dice.pick([

@@ -57,7 +57,7 @@ export class Rows {
   printed(template = this.template()!, leaves: readonly LeafValues[] = this.columns.leaves, row = this.count - 1) {
     const out = new PrintedBytes(16)
     const printer = layoutPrinter(Buffer.from(template), leaves)
-    printer?.print(out, row)
+    if (printer?.print(out, row) === false) return false
     return printer && hex(out.bytes.subarray(prefix.length, out.used))
   }
 
