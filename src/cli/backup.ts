@@ -97,10 +97,7 @@ export function backup(command: Command, cli: Cli): void {
         time,
       )
       .option('--id <id>', 'restore the backup with this id')
-      .option(
-        '--erasures-from <path|url>',
-        'also repeat the erasures of this store, such as the original store at a new address',
-      )
+      .option('--erasures-from <path|url>', 'also repeat the erasures of this store, such as the original store at a new address')
       .option('--allow-incomplete-erasures', 'restore even if later erasures cannot all be repeated, as when the original store is lost')
       .option('--topic <name>', 'restore only this topic')
       .option('--as <name>', 'with --topic: restore the topic under this name')

@@ -255,7 +255,10 @@ export class SourceFiles {
     this.#denials.set(file, denials)
     if (denials >= FAILURES_MAX) this.#deniedAt.set(file, this.#deps.env.clock.monotonic())
     if (denials === FAILURES_MAX)
-      shard.table.report('a file that another program wrote may not be read; later appended rows wait for it', { path: file.path, err: error })
+      shard.table.report('a file that another program wrote may not be read; later appended rows wait for it', {
+        path: file.path,
+        err: error,
+      })
     throw error
   }
 

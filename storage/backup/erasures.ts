@@ -102,7 +102,11 @@ interface SavedTable {
 type Lost = readonly [kind: keyof typeof losses, erasureId: Uuid]
 
 /** Reads the newest backup and `restore.erasuresFrom`, and writes nothing. `topics`: those that are restored. Throws BackupError and StoreError. */
-export async function findLaterErasures(restore: ErasureSources, reader: BackupReader, topics: readonly TopicRecord[]): Promise<LaterErasures> {
+export async function findLaterErasures(
+  restore: ErasureSources,
+  reader: BackupReader,
+  topics: readonly TopicRecord[],
+): Promise<LaterErasures> {
   const { state, partitions } = reader.saved
   const { target, backup, erasuresFrom, env } = restore
   const { backups } = await target.list()
@@ -272,7 +276,9 @@ class KnownErasures {
     for (const [loss, same] of Map.groupBy(lost, ([kind]) => kind)) {
       const ids = same.slice(0, IDS_NAMED_MAX).map(([, id]) => id)
       const more = same.length > ids.length ? ` and ${same.length - ids.length} more` : ''
-      this.gaps.push(`${same.length === 1 ? 'the erasure' : 'each of the erasures'} ${ids.join(', ')}${more} of ${topic.name} is ${losses[loss]}`)
+      this.gaps.push(
+        `${same.length === 1 ? 'the erasure' : 'each of the erasures'} ${ids.join(', ')}${more} of ${topic.name} is ${losses[loss]}`,
+      )
     }
     if (parts.length === 0 && ofSources === undefined) return null
     return {
@@ -286,7 +292,10 @@ class KnownErasures {
     const snapshot = await this.#reader.tableOf(topic)
     if (snapshot === null) return { lossStamp: '', hasAppendedRows: false }
     const state = stateOf({ location: topic.location, snapshot })
-    return { lossStamp: lossStampOf(state, topic), hasAppendedRows: state.files.some(file => file.range.kind === 'none' || (file.nullOffsets ?? 0) > 0) }
+    return {
+      lossStamp: lossStampOf(state, topic),
+      hasAppendedRows: state.files.some(file => file.range.kind === 'none' || (file.nullOffsets ?? 0) > 0),
+    }
   }
 
   /** The later erasures in the ancestors of a topic that have left no order for it. Only those in its sources can be repeated. */

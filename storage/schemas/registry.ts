@@ -259,12 +259,7 @@ export class SchemaRegistry implements SchemaLookup {
   }
 
   /** Returns the problems with the newest version that has any. */
-  async #problems(
-    state: RegistryState,
-    parsed: Parsed,
-    level: Level,
-    versions: readonly SubjectVersion[],
-  ): Promise<readonly string[]> {
+  async #problems(state: RegistryState, parsed: Parsed, level: Level, versions: readonly SubjectVersion[]): Promise<readonly string[]> {
     const directions =
       level === 'NONE' ? [] : (['BACKWARD', 'FORWARD'] as const).filter(one => level.startsWith(one) || level.startsWith('FULL'))
     for (const { version, schema } of level.endsWith('_TRANSITIVE') ? versions.toReversed() : versions.slice(-1)) {

@@ -123,7 +123,13 @@ export class Site {
       keys ? await findKeys(state, keys, deps) : matching.map(({ offset }) => ({ partition: 0, first: offset, last: offset })),
     )
     const request = { ...erasure, topic: name, clusterId: this.clusterId, requestedMs, requestedBy: 'User:a', warnings: 0 }
-    const left = isOld ? {} : { searchedMs: requestedMs, lossStamp: lossStampOf(state, this.topic(name)), fingerprints: await leaveFingerprints(erasure, { state, positions, keys }, deps) }
+    const left = isOld
+      ? {}
+      : {
+          searchedMs: requestedMs,
+          lossStamp: lossStampOf(state, this.topic(name)),
+          fingerprints: await leaveFingerprints(erasure, { state, positions, keys }, deps),
+        }
     await writeOrder(store, { ...request, condition: keys ? 'key' : 'where', records: countOf(positions), ends, positions, ...left })
     await this.broker.journal.append(() => beginning(erasure))
     return erasure

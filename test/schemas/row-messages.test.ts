@@ -106,7 +106,8 @@ test('a value that its field cannot hold is not changed to fit', () => {
 test('the subject and the message are those of the topic, and a file is written again with the schema that it had', async () => {
   const layout = layoutOf(sourceOf('PROTOBUF', 'syntax = "proto3"; message A {} message B { message C {} }'))!
   const layouts = {
-    latest: async (subject: string) => (subject === 't-key' ? { schema: 'unknown-schema', length: 0 } : { schema: layout, length: 0, id: 258 }),
+    latest: async (subject: string) =>
+      subject === 't-key' ? { schema: 'unknown-schema', length: 0 } : { schema: layout, length: 0, id: 258 },
     byRef: async () => ({ schema: layout, length: 0 }),
   }
   const schemasOf = (values: object, file?: object) =>

@@ -11,7 +11,6 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { Offset } from '../../../storage/types.ts'
 import type { LinkContext } from '../parts.ts'
 import { SourceError } from '../source/source-error.ts'
-import type { FetcherOwner } from './fetcher.ts'
 import type { Stretch } from './mirror-partition.ts'
 import { uncomparedReason } from './uncompared.ts'
 
@@ -37,7 +36,11 @@ export function mayHaveEmptyTails(clusterId: string): boolean {
  * Finds and skips empty tails until the scope closes. `stretches` returns one `Stretch` (a period of fetching without a failure) for each
  * partition that is being fetched from one source broker.
  */
-export async function passEmptyTails(context: LinkContext, owner: Pick<FetcherOwner, 'stop'>, stretches: () => readonly Stretch[]): Promise<void> {
+export async function passEmptyTails(
+  context: LinkContext,
+  stop: (stretch: Stretch, uncompared: string) => void,
+  stretches: () => readonly Stretch[],
+): Promise<void> {
   for (let tails = new Map<Stretch, Tail>(); await context.scope.sleep(CHECK_MS);) {
     const before = tails
     tails = new Map()
@@ -58,7 +61,7 @@ export async function passEmptyTails(context: LinkContext, owner: Pick<FetcherOw
         const uncompared = unconfirmed === null ? null : await uncomparedReason(context, stretch.partition, from)
         if (log.logEndOffset !== end || !stretches().includes(stretch)) continue
         if (uncompared !== null) {
-          owner.stop(stretch.partition, 'uncompared', uncompared)
+          stop(stretch, uncompared)
           continue
         }
         stretch.unconfirmed = null

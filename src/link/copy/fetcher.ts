@@ -73,7 +73,13 @@ export class Fetcher {
     this.#alarm = new Alarm(context.env.clock, context.scope.signal)
     context.scope.spawn(() => this.#run())
     if (mayHaveEmptyTails(context.link().clusterId))
-      context.scope.spawn(() => passEmptyTails(context, owner, () => [...this.#session.members].filter(stretch => this.#isCurrent(stretch))))
+      context.scope.spawn(() =>
+        passEmptyTails(
+          context,
+          ({ partition }, why) => owner.stop(partition, 'uncompared', why),
+          () => [...this.#session.members].filter(stretch => this.#isCurrent(stretch)),
+        ),
+      )
   }
 
   add(stretch: Stretch): void {

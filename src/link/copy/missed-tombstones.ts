@@ -14,7 +14,8 @@ export function overtakenReason(partition: MirrorPartition, fetched: Fetched, no
   const keptMs = log.config.compaction?.deleteRetentionMs
   // The risk begins at the latest of three times: the mirror's creation, since keys deleted earlier were never copied; and the last copied
   // record and the last moment without lag, since any later tombstone is newer than both.
-  if (keptMs === undefined || lastTimestamp === null || nowMs - Math.max(lastTimestamp, shard.record.createdMs, caughtUpMs) <= keptMs) return null
+  if (keptMs === undefined || lastTimestamp === null || nowMs - Math.max(lastTimestamp, shard.record.createdMs, caughtUpMs) <= keptMs)
+    return null
   if (!isCompacted(fetched, Math.max(log.logEndOffset, partition.skipBelow))) return null
   return (
     `the source has compacted records from offset ${log.logEndOffset} on while the mirror was behind ` +

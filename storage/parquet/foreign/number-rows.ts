@@ -198,7 +198,9 @@ export async function numberRows(reader: RangeReader, options: NumberRowsOptions
         const partitions = [...place(keyed, deletedIn(file, group, span), options)].sort(([a], [b]) => a - b)
         const width = options.sharesFiles ? (options.shardWidth ?? Infinity) : 1
         const parts = [...Map.groupBy(partitions, ([partition]) => Math.floor(partition / width)).values()]
-        return parts.flatMap(part => (options.hasTemplates === true ? keptApart(part, view, vectors) : [part])).map(part => writeOwnColumns({ view, keyed, vectors, bySchema }, part, nextOffsets, options, columns))
+        return parts
+          .flatMap(part => (options.hasTemplates === true ? keptApart(part, view, vectors) : [part]))
+          .map(part => writeOwnColumns({ view, keyed, vectors, bySchema }, part, nextOffsets, options, columns))
       },
     )
     for (const { written, order } of halves) files.push(withOtherColumns(written, vectors, order, options.compression))
@@ -211,11 +213,7 @@ export async function numberRows(reader: RangeReader, options: NumberRowsOptions
  * Serializes the values of new rows as Avro or Protobuf. With a JSON Schema, values are built like other JSON, and only the prefix is
  * returned.
  */
-function serialized(
-  rows: readonly number[],
-  vectors: ReadonlyMap<string, Vector>,
-  options: NumberRowsOptions,
-): SchemaRows {
+function serialized(rows: readonly number[], vectors: ReadonlyMap<string, Vector>, options: NumberRowsOptions): SchemaRows {
   const { schema, prefix, columns } = options.schema!
   if (schema === 'json') return { ...nothingBySchema, prefix }
   const messages = new RowMessages(options.schema!)
@@ -226,7 +224,8 @@ function serialized(
     if (struct !== null) values.set(row, messages.of(struct))
   }
   const [first] = values.values()
-  const template = first === undefined || schema === 'none' || options.hasTemplates !== true ? null : templateOf(schema, columns, first, prefix.length)
+  const template =
+    first === undefined || schema === 'none' || options.hasTemplates !== true ? null : templateOf(schema, columns, first, prefix.length)
   const printed = template === null ? [] : rowsThatPrint(template, values, vectors)
   for (const row of printed) values.delete(row)
   return { ...nothingBySchema, values, templates: new Map(printed.map(row => [row, template!])) }

@@ -20,7 +20,6 @@ export const operations = {
     return shortened(formats[reader.type].compare(reader, writer))
   },
 
-
   /** Prints an Avro schema with the types of its dependencies inlined. */
   resolveAvro: (source: SchemaSource): string => printAvro({ ...inspectAvro(source), imported: new Set() }, false),
 

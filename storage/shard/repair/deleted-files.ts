@@ -103,11 +103,11 @@ async function gapsOf(shard: RepairedShard, deps: RepairDependencies): Promise<r
     await shard.ensureTable()
     const { table } = shard
     table.recent.markChecked()
-    const before = table.recentFiles
+    const before = table.recent.adds
     // This restores the missing files of appended rows, and undoes merges whose result is missing. So it may bring files of flushes back
-    // into the table. Its commit may also end the tracking of older commits, which is why `recentFiles` is read both before and after it.
+    // into the table. Its commit may also end the tracking of older commits, which is why the recent files are read both before and after it.
     await restoreVacuumed(shard, true, deps.appended)
-    const recent = [...before, ...table.recentFiles].map(({ path }) => path)
+    const recent = [...before, ...table.recent.adds].map(({ path }) => path)
     const paths = [...new Set([...(shard.checkedFiles ?? []), ...recent])].filter(path => table.snapshot.hasFile(path))
     const missing = await table.missingFiles(paths)
     shard.checkedFiles = paths
@@ -239,7 +239,9 @@ async function replace(shard: RepairedShard, refills: readonly Refill[], deps: R
   if (outcome.kind === 'closed' || !isApplied(outcome)) return await deps.files.discard(shard, files)
   await shard.committedFiles.settle(files.flatMap(inMemory))
   if (thinned.length > 0 && !isSame)
-    shard.table.report('rows that another program deleted are back, because their file was lost; repeat the DELETE', { path: thinned[0]!.path })
+    shard.table.report('rows that another program deleted are back, because their file was lost; repeat the DELETE', {
+      path: thinned[0]!.path,
+    })
   warn('another program deleted data files soon after their commit; their records were written again from the write-ahead log', {
     topic: shard.name,
     files: missing.size,

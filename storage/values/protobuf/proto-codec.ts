@@ -170,7 +170,8 @@ class ProtoCodec implements Codec {
       const part = site.scalar(type, path, leaf => convertedPart(site, leaf, path, protoConversion(type)))
       return this.#framed(part, null)
     }
-    if (typeof type === 'string') return { wire: wireOf(type), value: { ...site.scalar(type, path, leaf => protoScalar(site, type, leaf)), isScalar: true } }
+    if (typeof type === 'string')
+      return { wire: wireOf(type), value: { ...site.scalar(type, path, leaf => protoScalar(site, type, leaf)), isScalar: true } }
     if (type[0] === 'enum') return { wire: wire.varint, value: { ...protoEnum(site, type[1], site.leaf(type, path)), isScalar: true } }
     if (type[0] === 'record') return this.#framed(this.#record(type[1], path), group)
     if (type[0] === 'timestamp') return this.#framed(this.#timestamp(type[1], type[2] === undefined ? path : [...path, type[2]]), null)

@@ -99,7 +99,12 @@ test('a VACUUM without retention stops the topic; once accepted, optimised rows 
 test('a rewrite is compared in up to four passes, and a larger one stops the topic, which tells of it for a week once it is accepted', () =>
   staged(async ({ env, store, rows, start, acceptedVersion, accept }) => {
     const reasons: unknown[] = []
-    const table = attachedTable(store, env, { key: 'k' }, { matchRowsMax: 1, acceptedVersion, warn: (_, { reason }) => void reasons.push(reason) })
+    const table = attachedTable(
+      store,
+      env,
+      { key: 'k' },
+      { matchRowsMax: 1, acceptedVersion, warn: (_, { reason }) => void reasons.push(reason) },
+    )
     const incidents = async (): Promise<string> =>
       noticesOfIncidents((await start()).map.incidents, env.clock.now())
         .map(({ text }) => text)

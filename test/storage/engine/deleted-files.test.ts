@@ -110,15 +110,25 @@ simulated('a row that a deletion vector hides stays deleted when its file is wri
   const table = new DeltaTable(store, env, location, { checkpoints: new InlineCheckpointEngine() })
   await table.load()
   const { path, bytes: size, partitionValues } = table.snapshot.files(0)[0]!
-  const [common, data] = [{ path, size, dataChange: true, partitionValues }, deletionVectorOf([1])]
+  const [common, data] = [{ path, size, dataChange: true, partitionValues }, deletionVectorOf([0])]
   const deletionVector = { storageType: 'u', pathOrInlineDv: 'ab^-aqEH.-t@S}K{vb[*k^', offset: 1, sizeInBytes: data.length, cardinality: 1 }
-  const stats = JSON.stringify({ numRecords: 2, minValues: { partition: 0, offset: 0 }, maxValues: { partition: 0, offset: 1 }, nullCount: { partition: 0, offset: 0 } })
+  const stats = JSON.stringify({
+    numRecords: 2,
+    minValues: { partition: 0, offset: 0 },
+    maxValues: { partition: 0, offset: 1 },
+    nullCount: { partition: 0, offset: 0 },
+  })
   await deleteDataFiles(store)
   await store.put(deletionVectorKey(location, deletionVector)!, [deletionVectorFile(data)])
-  await foreign(store, table.snapshot.version + 1, { removes: [common], adds: [{ ...common, modificationTime: 1, stats, deletionVector }] }, 'DELETE')
+  await foreign(
+    store,
+    table.snapshot.version + 1,
+    { removes: [common], adds: [{ ...common, modificationTime: 1, stats, deletionVector }] },
+    'DELETE',
+  )
   const next = await TestBroker.start(env, store, settings)
   await env.clock.sleep(3000)
-  assert.deepEqual(await textsOf(next.log(topic), 0), ['a'])
+  assert.deepEqual(await textsOf(next.log(topic), 0), ['b'])
 })
 
 simulated('the clock of the dead broker was hours behind: its last commit is checked all the same', async (env, store) => {

@@ -184,12 +184,12 @@ test('for a day after a backfill, the status and the doctor say that streams lac
     assert.equal(noticesIn(topic), '')
   }))
 
-for (const [operation, isMerged, isTold] of [
-  ['UPDATE', false, true],
-  ['UPDATE', true, true],
-  ['OPTIMIZE', false, false],
+for (const [operation, isMerged] of [
+  ['UPDATE', false],
+  ['UPDATE', true],
+  ['OPTIMIZE', false],
 ]) {
-  test(`a backfill after an ${operation}${isMerged ? ' and a rewrite by Bayou' : ''} ${isTold ? 'names' : 'needs no'} version with the updates`, () =>
+  test(`a backfill of JSON after an ${operation}${isMerged ? ' and a rewrite by Bayou' : ''} undoes no updates`, () =>
     withTopic({ values: { columnsMax: 200 } }, async (topic, world) => {
       await topic.flush('z={"m":1,"n":1}')
       await topic.flush('y={"m":1,"n":1}', 'a={"m":2,"n":"one"}', 'b={"m":3,"n":1}')
@@ -202,7 +202,7 @@ for (const [operation, isMerged, isTold] of [
       assert.equal(topic.snapshot.hasFile(add.path), !isMerged)
       await topic.configure(auto)
       await world.until(() => topic.led.backfill.state === 'done')
-      assert.equal(/^warning: a backfill after version \d+ undoes updates/m.test(noticesIn(topic)), isTold)
+      assert.doesNotMatch(noticesIn(topic), /undoes updates/)
     }))
 }
 

@@ -98,7 +98,18 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const fingerprints = await leaveFingerprints(facts, selection, { store, env, parquet: parts.parquet, signal: context.signal })
       const place = { clusterId: journal.state.clusterId!, ...(isMirror(topic) && { link: topic.mirror.link }) }
       const lossStamp = lossStampOf(selection.state, topic)
-      await writeOrder(store, { ...facts, ...place, ends, positions, earlier, revived, searchedMs, fingerprints, lossStamp, gaps: selection.gaps })
+      await writeOrder(store, {
+        ...facts,
+        ...place,
+        ends,
+        positions,
+        earlier,
+        revived,
+        searchedMs,
+        fingerprints,
+        lossStamp,
+        gaps: selection.gaps,
+      })
       const outcome = await appendChange(journal, env.clock, state => {
         const reason = obstacleIn(state, topic)
         return reason === null ? beginning(facts) : { kind: 'refused' as const, reason }

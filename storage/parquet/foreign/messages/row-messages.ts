@@ -41,7 +41,8 @@ export class RowMessages {
     this.#schema = schema
     const layout = schema.schema
     if (layout === 'json') this.#format = jsonMessages(this.#out)
-    else if (layout !== 'none') this.#format = layout.format === 'avro' ? new AvroMessages(layout, this.#out) : new ProtobufMessages(layout, this.#out)
+    else if (layout !== 'none')
+      this.#format = layout.format === 'avro' ? new AvroMessages(layout, this.#out) : new ProtobufMessages(layout, this.#out)
   }
 
   /** Returns the message for a struct of columns. Throws NotMergeableError, as when that does not fit the schema. */

@@ -90,7 +90,8 @@ for (const [name, generate] of Object.entries(formats)) {
         const text = rows.printed(template, some)!
         const printed = Buffer.from(text || '', 'hex')
         // An empty BINARY part lacks the required fields of proto2.
-        if (text !== false && (layout.format === 'avro' || !template.includes('"raw"'))) assert.equal(checkValue(layout, printed, 0, printed.length), null)
+        if (text !== false && (layout.format === 'avro' || !template.includes('"raw"')))
+          assert.equal(checkValue(layout, printed, 0, printed.length), null)
         const words = template.split(/("[^"]*"|\d+)/)
         for (let i = 0; i < 20; i++) {
           const other = dice.pick([
