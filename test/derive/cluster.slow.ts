@@ -155,3 +155,25 @@ test('a broker that is killed while its sources are written loses and repeats no
   await api().call('POST /derived-topics', { name: 'few', sql: 'SELECT n FROM attached WHERE n BETWEEN 0 AND 2' })
   assert.deepEqual(await numbers('few'), [0, 1, 2])
 })
+
+test('a filter over states deletes only keys with a row, through an aborted step and in a topic that two brokers lead', async t => {
+  const cluster = await clusterOf(t, 2)
+  const [first, second] = cluster.brokers
+  const api = apiOf(first)
+  await api.call('POST /topics', { name: 'states', partitions: 2, configs: { 'cleanup.policy': 'compact' } })
+  const set = async (value: unknown, name: string) => {
+    for (const partition of [0, 1]) await send(api, 'states', [value], { key: `${name}${partition}`, partition })
+  }
+  await set({ id: 1 }, 'ann')
+  const configs = { 'bayou.shard.partitions': '1' }
+  await api.call('POST /derived-topics', { name: 'out', sql: 'SELECT * FROM states WHERE id > 0', configs })
+  await caughtUp(api, 'out')
+  const bundles = () => bundlesOf(first.services.topics.byName('out')!)
+  await eventually('the split', () => bundles().length === 2)
+  for (const [at, broker] of [second, first].entries()) await cluster.move(bundles()[at], broker)
+  const areAborted = abortSteps(t, 1)
+  for (const name of ['ann', 'eve']) await set(null, name)
+  await caughtUp(api, 'out')
+  assert.ok(areAborted())
+  for (const [at, broker] of [second, first].entries()) assert.deepEqual(await consumed(broker, 'out', at), ['{"id":1}', null])
+})

@@ -126,8 +126,7 @@ test('strict derived topics', async t => {
       await tried(sql)
     await derive('log', 'SELECT * FROM north WHERE open', { asEvents: true })
     assert.deepEqual(await pairsOf('log'), ['ada {"open":true}'])
-    const current = await api.call('POST /sql', { sql: 'FROM current.log', allowIncomplete: true })
-    assert.match(current.warnings.join(), /may keep deleted keys/)
+    await assert.rejects(api.call('POST /sql', { sql: 'FROM current.log' }), /may keep deleted keys/)
   })
 
   await t.test('a failed record stops the topic, and resume can skip it alone, which deletes its key', async () => {

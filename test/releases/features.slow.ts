@@ -51,6 +51,9 @@ describe(`the features of ${lastRelease.name}`, { concurrency: true, skip: noDel
           rows.map(([name]) => (topic === 'large' ? name : null)),
         )
       }
+      // The last release would write a tombstone for each key that this filter rejects, so it must not run it.
+      if (turn === 1) await site.derive('keyed', 'SELECT key, name, amount FROM payments WHERE amount > 5')
+      if (age === 'new') assert.deepEqual(await site.derived('keyed'), values)
       assert.deepEqual(site.errors, [])
       await site.end('kill')
     }
