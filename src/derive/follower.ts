@@ -15,7 +15,6 @@ import { presentNote, withStep } from '../http/api/derived/left-out.ts'
 import type { LeftOut } from '../http/api/derived/left-out.ts'
 import { connectAs, positionsOf } from '../http/api/derived/progress.ts'
 import { keyConflict } from '../http/api/derived/rules.ts'
-import { peerBroker } from '../security/principal.ts'
 import { joinedNotes, noNotes } from '../sql/derive/calls.ts'
 import type { Failure, Notes } from '../sql/derive/calls.ts'
 import { Evaluator, targetOf } from '../sql/derive/evaluator.ts'
@@ -119,8 +118,8 @@ export class Follower implements Supervised {
     const { id, name } = this.#topic
     using writing = connectAs(id, this.#derivation, this.#parts)
     using reading = connectAs(id, this.#derivation, this.#parts)
-    // The owner needs no right to read the derived topic.
-    using own = connectAs(id, this.#derivation, this.#parts, peerBroker)
+    // Reads the derived topic itself, while a fetch from the sources may be waiting.
+    using own = connectAs(id, this.#derivation, this.#parts)
     const { clock } = this.#parts.broker.env
     // An abort ends only the reading. A step that is being committed finishes, so that no transaction stays open.
     signal.addEventListener('abort', () => reading.end(), { signal: writing.signal })

@@ -8,6 +8,7 @@ import { includes, parseNetwork } from './acl-hosts.ts'
 import type { Network } from './acl-hosts.ts'
 import { principalText } from './principal.ts'
 import type { Principal } from './principal.ts'
+import type { TopicId } from '../../storage/types.ts'
 import { derivedClientAt, derivedIdOf } from './derived-clients.ts'
 
 export type AclEntries = ReadonlyMap<ResourcePattern, readonly AclEntry[]>
@@ -18,7 +19,11 @@ export interface AuthorizerOptions {
   readonly allowIfNoAcl: boolean
   /** Returns the ACLs in force. If it returns a different object than before, they may have changed. */
   acls(): AclEntries
+  topicNameOf?(id: TopicId): string | undefined
 }
+
+/** What the client that runs a derived topic may do without an ACL: use its group and its transactions, and read that topic. */
+type Own = (operation: Operation, type: ResourceType, name: string) => boolean
 
 /** For an operation, the other operations whose ALLOW entries allow it too. */
 const impliedBy: Readonly<Partial<Record<Operation, readonly Operation[]>>> = {
@@ -56,7 +61,13 @@ export class Authorizer {
     const { superUsers, allowIfNoAcl } = this.#options
     const derived = derivedClientAt(host)
     const address = (derived?.ownerHost ?? host).replace(/^\//, '')
-    const access = new Access(this.#index, text, address, superUsers.has(text), allowIfNoAcl, derived && derivedIdOf(derived.topicId))
+    const own: Own | null =
+      derived &&
+      ((operation, type, name) =>
+        type === 'TOPIC'
+          ? (operation === 'READ' || operation === 'DESCRIBE') && name === this.#options.topicNameOf?.(derived.topicId)
+          : (type === 'GROUP' || type === 'TRANSACTIONAL_ID') && name === derivedIdOf(derived.topicId))
+    const access = new Access(this.#index, text, address, superUsers.has(text), allowIfNoAcl, own)
     this.#accesses.set(principal.name, (this.#accesses.get(principal.name) ?? new Map<string, Access>()).set(host, access))
     return access
   }
@@ -92,15 +103,14 @@ export class Access {
   #address: Network | null | undefined
   readonly #isSuper: boolean
   readonly #allowIfNoAcl: boolean
-  /** For the client that runs a derived topic: the id of its own group and transactions, which needs no ACL. Otherwise null. */
-  readonly #ownId: string | null
+  readonly #own: Own | null
   /** Decisions by operation and type, then by name. */
   readonly #decisions = new Map<number, Map<string, boolean>>()
   readonly #decisionsOnAny = new Map<number, boolean>()
   #count = 0
 
-  constructor(index: AclIndex, principal: string, host: string, isSuper: boolean, allowIfNoAcl: boolean, ownId: string | null = null) {
-    this.#ownId = ownId
+  constructor(index: AclIndex, principal: string, host: string, isSuper: boolean, allowIfNoAcl: boolean, own: Own | null = null) {
+    this.#own = own
     this.#index = index
     this.#principal = principal
     this.#host = host
@@ -109,7 +119,7 @@ export class Access {
   }
 
   can(operation: Operation, type: ResourceType, name: string = clusterName): boolean {
-    if (this.#isSuper || (name === this.#ownId && (type === 'GROUP' || type === 'TRANSACTIONAL_ID'))) return true
+    if (this.#isSuper || this.#own?.(operation, type, name) === true) return true
     if (name.length > rememberedLengthMax) return this.#decide(operation, type, name)
     const kind = kindOf(operation, type)
     let byName = this.#decisions.get(kind)

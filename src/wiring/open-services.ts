@@ -30,6 +30,7 @@ import type { Loggers } from '../logging/loggers.ts'
 import { Announcer } from '../peers/announcer.ts'
 import { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { Windows } from '../quotas/rates.ts'
+import type { TopicId } from '../../storage/types.ts'
 import { Authorizer } from '../security/authorizer.ts'
 import { LogBounds } from '../share/log-bounds.ts'
 import { TurnAllowance } from '../../storage/tasks/time-slices.ts'
@@ -145,7 +146,7 @@ export function startCoordinators(
       windows: quotaWindows(config),
       mutationWindows: { count: config['controller.quota.window.num'], ms: config['controller.quota.window.size.seconds'] * 1000 },
     }),
-    authorizer: config['authorizer.class.name'] === '' ? null : authorizerOf(config, acls),
+    authorizer: config['authorizer.class.name'] === '' ? null : authorizerOf(config, acls, id => journal.state.topics.get(id)?.name),
     audit: new AuditLog(loggers.of('audit'), env.clock),
     telemetry: new ClientTelemetry({ env, resourceConfigs, pushed: (clientId, points) => metrics.pushed.set(clientId, points) }),
     leaders,
@@ -173,11 +174,12 @@ export function startCoordinators(
   }
 }
 
-function authorizerOf(config: Config, acls: AclStore): Authorizer {
+function authorizerOf(config: Config, acls: AclStore, topicNameOf: (id: TopicId) => string | undefined): Authorizer {
   return new Authorizer({
     superUsers: new Set(config['super.users'].split(';').map(user => user.trim())),
     allowIfNoAcl: config['allow.everyone.if.no.acl.found'],
     acls: () => acls.all(),
+    topicNameOf,
   })
 }
 

@@ -238,6 +238,19 @@ test('a derived topic has the rights of its owner, and its readers need none on 
   assert.equal((await caughtUp(admin, 'masked')).owner, 'User:admin')
   assert.deepEqual(await rows(), texts(1, 2))
 
+  await t.test('an owner needs no right to read a topic that filters states', async () => {
+    await admin.call('POST /topics', { name: 'states', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+    await send(admin, 'states', ids(1), { key: 'k' })
+    for (const [operation, name] of Object.entries({ READ: 'states', CREATE: 'few', WRITE: 'few', ALTER_CONFIGS: 'few' }))
+      await admin.call('POST /acls', acl('ann', operation, name))
+    await ann.call('POST /derived-topics', { name: 'few', sql: 'SELECT * FROM states WHERE id > 0' })
+    await caughtUp(admin, 'few')
+    for (const verb of ['pause', 'resume'] as const) await admin.call(`POST /derived-topics/:topic/${verb}`, { topic: 'few' })
+    await send(admin, 'states', [null], { key: 'k' })
+    await caughtUp(admin, 'few')
+    await refused(ann.call('GET /topics/:topic/records', { topic: 'few', from: 'earliest' }), 403, 'TOPIC_AUTHORIZATION_FAILED')
+  })
+
   await t.test('no answer names an ancestor or a descendant that its caller may not describe', async () => {
     await admin.call('POST /derived-topics', { name: 'published', sql: 'SELECT id FROM masked' })
     await admin.call('PUT /users/:user', { user: 'cy', password: 'cy-secret' })

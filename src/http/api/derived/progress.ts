@@ -10,7 +10,6 @@ import type { Asking } from '../../../calls/calls.ts'
 import { LocalConnection } from '../../../calls/local-connection.ts'
 import type { LocalParts } from '../../../calls/local-connection.ts'
 import { derivedHost, derivedIdOf } from '../../../security/derived-clients.ts'
-import type { Principal } from '../../../security/principal.ts'
 import type { LeftOut } from './left-out.ts'
 
 /** The progress in one partition of a source. */
@@ -28,16 +27,11 @@ export interface Position {
 const UNTIL_STABLE: ReadonlySet<number> = new Set([...TRANSIENT, KafkaError.UNSTABLE_OFFSET_COMMIT])
 
 /**
- * Opens a connection with the owner's rights, which may also use the derived topic's group and transactional id. The caller must end it.
+ * Opens a connection with the owner's rights, which may also read the derived topic, and use its group and transactional id. The caller must end it.
  */
-export function connectAs(
-  topicId: TopicId,
-  { owner, host }: Pick<Derivation, 'owner' | 'host'>,
-  parts: LocalParts,
-  principal: Principal = { type: 'User', name: owner },
-): LocalConnection {
+export function connectAs(topicId: TopicId, { owner, host }: Pick<Derivation, 'owner' | 'host'>, parts: LocalParts): LocalConnection {
   return new LocalConnection(parts, {
-    principal,
+    principal: { type: 'User', name: owner },
     clientHost: derivedHost(topicId, host),
     clientId: 'bayou-derive',
   })
