@@ -99,6 +99,14 @@ test('a field of several types is seen whole, or the refusal says how to read it
   assert.deepEqual([rows, warnings.length], [[[0]], 1])
 })
 
+test('a text column with numbers and words is compared with numbers', async () => {
+  await mixed('texts', [{ n: 'n/a' }, { n: 9 }, { n: '10' }, { n: 'none' }])
+  await expect('SELECT count(*) FROM texts WHERE n > 9', [1])
+  await expect('SELECT count(*) FROM texts WHERE n <> 9', [3])
+  const { suggestions } = await api.call('POST /sql', { sql: 'SELECT n FROM texts WHERE n BETWEEN 10 AND 11' }).catch(error => error)
+  await expect(suggestions[0].sql, ['10'])
+})
+
 test('spellings of a name are one field, unless a message has both', async () => {
   await mixed('spelled', [{ userId: 1, t: 1, T: 2 }], [{ userid: 2, t: 3, T: 4 }])
   await expect('SELECT sum(userId), sum(userid), sum(t) FROM spelled', [3, 3, 4])

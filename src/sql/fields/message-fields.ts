@@ -4,7 +4,7 @@
  */
 import type { TableFile } from '../../../storage/delta/table-file.ts'
 import { isTyped, stalenessUnder, typingOf } from '../../../storage/delta/typing.ts'
-import { formatHash } from '../../../storage/values/auto/marks.ts'
+import { formatHash, schemasMax } from '../../../storage/values/auto/marks.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { fileColumn } from '../calls.ts'
 import type { Inspection, Selected } from '../calls.ts'
@@ -19,13 +19,22 @@ import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn,
 import type { Column, NamedColumn } from './columns.ts'
 import { limitHints } from './fields-beyond-limit.ts'
 import { unionPairs } from './former-unions.ts'
-import { ambiguityLacks, columnNameHints, escapeLacks, keyLacks, siblingLacks, siblingsOf, spellingLacks } from './other-columns.ts'
+import {
+  ambiguityLacks,
+  columnNameHints,
+  escapeLacks,
+  keyLacks,
+  siblingLacks,
+  siblingsOf,
+  spellingLacks,
+  waysToNumbers,
+} from './other-columns.ts'
 import { hasFirstValues, parsedValueLacks, withLastValues } from './repeated-fields.ts'
 import { suggestionsFor } from './rewordings.ts'
 import { changeLacks, changesOf, groupsOf } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { textOrderWarnings } from './text-order.ts'
-import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
+import { cureOf, joinedFindings, listText, rowsText, schemaKeysIn } from './topic-view.ts'
 import type { FieldServices, Findings, TopicView } from './topic-view.ts'
 import { asBytesLacks } from './values-as-bytes.ts'
 import { pathIn, wholeFieldsOf, withWholeFields } from './whole-fields.ts'
@@ -53,6 +62,8 @@ export interface Checked<T> {
 
 const UNKNOWN_NAME =
   /^Binder Error: .*(Referenced (column|table) .* not found|does not have a column|does not exist on|before it is defined|Could not find key)/
+const TEXT_AS_NUMBER =
+  /^(Binder Error: Cannot (compare|mix) values of type (VARCHAR and .*(INTEGER|DECIMAL|DOUBLE)|.* and (type )?VARCHAR)|Conversion Error: Could not convert string .* to (INT|DECIMAL|DOUBLE))/
 
 /**
  * Runs `select`. Values are parsed only if the statement fails without their fields, or if DuckDB might silently resolve a field's name to
@@ -74,10 +85,14 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
       await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${withWholeFields(view.select, fields)}`)
     whole.set(view, fields)
   }
-  for (const view of views) {
-    const all = messageColumns(view.table.fields).flatMap(withDescendants)
-    await show(view, wholeFieldsOf(view, namedIn(view, all), all))
+  const showWhole = async (hasTexts: boolean): Promise<void> => {
+    for (const view of views) {
+      const all = messageColumns(view.table.fields).flatMap(withDescendants)
+      await show(view, wholeFieldsOf(view, namedIn(view, all), all, hasTexts))
+    }
   }
+  await showWhole(false)
+  let hasTexts = false
   const added = new Map<TopicView, AddedFields>()
   const ofBytes = views.filter(storesBytes)
   const add = async (names: readonly string[], to: (view: TopicView) => TopicView = view => view): Promise<void> => {
@@ -99,6 +114,12 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
         if (fitting.length === fields.length) continue
         await show(view, fitting)
         return await run()
+      }
+      if (error instanceof SqlError && TEXT_AS_NUMBER.test(error.message)) {
+        if (!hasTexts) return await showWhole((hasTexts = true)).then(run)
+        for (const view of views) await show(view, [])
+        const choices = views.flatMap(view => waysToNumbers(view, namedIn(view)))
+        throw new SqlError('invalid', error.message, error.hint, await suggestionsFor(job, sql, choices))
       }
       if (!(error instanceof SqlError && UNKNOWN_NAME.test(error.message))) throw withTypeHint(error, views)
       const only = mayEndEarly && added.get(views[0]!)?.columns.length === 0 ? views[0]! : null
@@ -122,7 +143,7 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
     const isOpen = (column: Column): boolean => !joined.includes(pathIn(view, column)?.join('\0') ?? '')
     const ofText = await textLacks(parts, view, added.get(view), isOpen)
     const ofColumns = await columnLacks(parts, view, isOpen)
-    found.push(added.get(view) ?? {}, ofText, ofColumns)
+    found.push(added.get(view) ?? {}, ofColumns, ofText)
     const { files = 0, problem } = view.progress ?? {}
     if (ofColumns.lacks.length > 0 && files > 0 && problem === undefined) backfilled.push(view.topic)
   }
@@ -246,7 +267,7 @@ async function columnLacks(parts: FieldParts, view: TopicView, isOpen: (column: 
 
   const used = [...new Set(named.flatMap(({ column }) => withDescendants(column)))]
   const written = writtenIn(sql, view, named)
-  const stale = staleRowsOf(view)
+  const stale = hasTooManySchemas(view) ? view.filter : staleRowsOf(view)
   let changes: readonly SchemaChange[] = []
   await add('The schemas', async () => {
     const groups = stale === null || view.values?.format === 'json' ? [] : await groupsOf(job, { ...view, filter: stale })
@@ -283,6 +304,11 @@ function staleRowsOf({ progress, table, filter }: TopicView, counts: (file: Tabl
   if (stale.size === 0) return null
   const indexes = table.files.flatMap((file, index) => (stale.has(file) ? index : []))
   return indexes.length === 0 ? null : `${filter} AND ${fileColumn} IN (${indexes.join(', ')})`
+}
+
+/** The backfill does not follow the schemas beyond a limit, so any file may be outdated. */
+function hasTooManySchemas({ table }: TopicView): boolean {
+  return schemaKeysIn(table.files).length > schemasMax
 }
 
 /** Tells the files that are stale for another reason than a change of their schemas, which says exactly what they lack. */

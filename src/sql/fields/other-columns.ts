@@ -94,6 +94,18 @@ function waysToRead(view: TopicView, column: Column, others: readonly Column[], 
   ]
 }
 
+/** For a statement that computes with text columns as if they had numbers. */
+export function waysToNumbers(view: TopicView, named: readonly NamedColumn[]): Rewording[][] {
+  return named.flatMap(({ column, spelled }) => {
+    const path = spelled !== null && scalarTypeOf(column) === 'VARCHAR' ? pathIn(view, column) : null
+    if (path === null) return []
+    const compared = mentionsOf(view, path).filter(({ constants }) => constants.some(constant => typeof constant === 'number'))
+    return [
+      [reworded(`Ignore the values of ${pathText(path)} that are no numbers`, compared, nameOf => `TRY_CAST(${nameOf(path)} AS DOUBLE)`)],
+    ]
+  })
+}
+
 /** A struct, or a list or map of structs, counts as a value even if it has none inside. */
 function asWhole(column: Column): Column {
   const end = column.steps.findLastIndex(step => typeof step === 'string') + 1

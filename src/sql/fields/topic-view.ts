@@ -1,7 +1,8 @@
 /** Describes a topic under one name in a statement, with what the checks of message fields need to know about it. */
 import { envelopesOf } from '../../../storage/current/envelopes.ts'
 import { columnFlawsIn } from '../../../storage/delta/column-flaws.ts'
-import { typingOf } from '../../../storage/delta/typing.ts'
+import type { TableFile } from '../../../storage/delta/table-file.ts'
+import { marksIn, typingOf } from '../../../storage/delta/typing.ts'
 import { typingProgress } from '../../../storage/delta/typing-progress.ts'
 import type { TypingProgress } from '../../../storage/delta/typing-progress.ts'
 import type { TopicRecord } from '../../../storage/journal/entries.ts'
@@ -11,6 +12,7 @@ import type { TrialTyping } from '../../../storage/flush/trial-typing.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
+import { parsedSchemaKey } from '../../../storage/values/auto/marks.ts'
 import type { Inspection, TableReference } from '../calls.ts'
 import type { Table } from '../tables.ts'
 import type { View } from '../view.ts'
@@ -116,6 +118,16 @@ export function topicViewOf(
 export function isComplete({ table: { state }, progress }: TopicView): boolean {
   if (state === null || progress?.files !== 0) return false
   return typingOf(state.metadata)?.isComplete === true && columnFlawsIn(state).length === 0
+}
+
+/** Returns one key for each schema that the values of these files have. */
+export function schemaKeysIn(files: readonly TableFile[]): string[] {
+  const keys = new Set(
+    marksIn(files)
+      .values()
+      .map(mark => mark.split('=')[0]!),
+  )
+  return [...keys].filter(key => parsedSchemaKey(key)?.part === 'value')
 }
 
 export function joinedFindings(...all: Findings[]): Required<Findings> {

@@ -18,7 +18,7 @@ import type { AsBytesReason } from '../../../storage/values/as-bytes-reasons.ts'
 import type { Job } from '../job.ts'
 import { identifier } from '../sql-text.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
-import { leavesOf, messageColumns, pathText, startsWith, twinsOf, valueAt, valuesIn, withDescendants } from './columns.ts'
+import { keyOfFields, leavesOf, messageColumns, pathText, startsWith, twinsOf, valueAt, valuesIn, withDescendants } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
 import { decodeRows, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
@@ -113,12 +113,17 @@ function lacksNothing({ table: { state }, progress }: TopicView, files: readonly
 function hasAllOf({ table: { state }, progress }: TopicView, files: readonly TableFile[], columns: readonly Column[]): boolean {
   if (state === null || progress?.stale.length !== 0 || !new Map(files.map(file => [file.marks, file])).values().every(hasFullMarks))
     return false
-  const isOf = (field: string): boolean => columns.some(({ fields }) => `${field}.`.startsWith(`${fields.join('.')}.`))
+  const isOf = (field: string): boolean => columns.some(({ fields }) => keyOfPath(field).startsWith(keyOfPath(fields.join('.'))))
   const isHarmless = (mark: string): boolean => {
     const { reason, field } = parsedLack(mark) ?? {}
     return reason === 'type' || reason === 'number' ? field !== undefined && !isOf(field) : reason !== 'message'
   }
   return !progress.changing.some(isOf) && marksIn(files).values().every(isHarmless)
+}
+
+/** Equal for all spellings of a path with dots, and a prefix of the result for a path below it. */
+function keyOfPath(path: string): string {
+  return `${keyOfFields(path.split('.'))} `
 }
 
 /** How many messages of these files a check reads. */
@@ -217,8 +222,7 @@ function missTextsOf(view: TopicView, named: readonly NamedColumn[], { missed, a
     (hasStar && view.hasRecords) ||
     field === '*' ||
     named.some(({ column: { fields, steps } }) => {
-      const path = `${field.replaceAll('.*', '')}.`
-      const own = `${fields.join('.')}.`
+      const [path, own] = [keyOfPath(field.replaceAll('.*', '')), keyOfPath(fields.join('.'))]
       return path.startsWith(own) || (steps.some(step => typeof step !== 'string') && own.startsWith(path))
     })
   const misses = missed

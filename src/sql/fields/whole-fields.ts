@@ -2,14 +2,13 @@
  * A field has several columns if its values differ in type, or its name in case. This redefines a view so that the field's name stands for
  * all of them, in a type that suits what the statement does with it.
  */
-import { marksIn } from '../../../storage/delta/typing.ts'
-import { parsedSchemaKey } from '../../../storage/values/auto/marks.ts'
 import { columnName } from '../../../storage/values/value-fields.ts'
 import { folded, identifier, literal, typeText } from '../sql-text.ts'
 import { typedField } from '../sql-types.ts'
 import { startsWith, twinsOf, valueAt } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
 import type { Mention } from './table-use.ts'
+import { schemaKeysIn } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 
 export interface WholeField {
@@ -68,20 +67,20 @@ export function takesText({ role, constants }: Mention, types: readonly string[]
 /** Whether one of the columns may be the struct of a former union, which is no value of its own but has one. */
 export function mayBeUnion({ values, table }: TopicView, columns: readonly Column[]): boolean {
   if (values?.format === 'json' || columns.every(({ children }) => children.length === 0)) return false
-  return (
-    values?.format !== 'auto' ||
-    marksIn(table.files)
-      .values()
-      .some(mark => parsedSchemaKey(mark.split('=')[0]!)?.part === 'value')
-  )
+  return values?.format !== 'auto' || schemaKeysIn(table.files).length > 0
 }
 
-/** Returns the fields with several columns, of which the statement names only the main one. `all` has the columns at any depth. */
-export function wholeFieldsOf(view: TopicView, named: readonly NamedColumn[], all: readonly Column[]): WholeField[] {
+/**
+ * Returns the fields with several columns, of which the statement names only the main one. `all` has the columns at any depth. With
+ * `hasTexts`, also those with one text column, if the statement only compares it with numbers.
+ */
+export function wholeFieldsOf(view: TopicView, named: readonly NamedColumn[], all: readonly Column[], hasTexts = false): WholeField[] {
   const spelled = named.flatMap(one => (one.spelled === null ? [] : one.column))
   const fields = spelled.flatMap((column, index): WholeField[] => {
     const others = twinsOf(column, all).filter(other => other !== column)
-    if (others.length === 0 || !isMain(column) || others.some(other => spelled.includes(other))) return []
+    const isAlone = others.length === 0
+    if ((isAlone && !(hasTexts && scalarTypeOf(column) === 'VARCHAR')) || !isMain(column) || others.some(other => spelled.includes(other)))
+      return []
     const columns = [column, ...others]
     const paths = columns.map(one => pathIn(view, one))
     if (!paths.every(path => path !== null) || view.uses.some(({ mentions, paths: taken }) => mentions.length < taken.length)) return []
@@ -94,6 +93,7 @@ export function wholeFieldsOf(view: TopicView, named: readonly NamedColumn[], al
     const parts = columns.map((one, at): Part => [scalarTypeOf(one), valueAt(paths[at]!)])
     const misfitText = `${view.name} cannot have field ${index} in one column`
     const mentions = mentionsOf(view, path)
+    if (isAlone && standInForDouble(mentions, isShown) === null) return []
     if (mayBeUnion(view, columns) && mentions.some(({ role }) => role !== 'presence')) return []
     return [{ path, misfitText, value: joined(parts, mentions, isShown, `error(${literal(misfitText)})`) }]
   })
@@ -128,6 +128,8 @@ function joined(parts: readonly Part[], mentions: readonly Mention[], isShown: b
     return `CASE WHEN ${count} > 1 THEN ${fail} ${parts.map(part => `WHEN ${part[1]} IS NOT NULL THEN ${convert(part)}`).join(' ')} END`
   }
   const own = types[0]!
+  const other = types.every(type => type === own && type !== 'VARCHAR') ? null : standInForDouble(mentions, isShown)
+  if (other !== null) return either(part => asDouble(part, other, fail))
   if (own !== '' && types.every(type => type === own)) return either(([, value]) => value)
   if (mentions.every(mention => takesText(mention, types)))
     return either(([type, value]) =>
@@ -153,6 +155,19 @@ function standInFor(mentions: readonly Mention[], isShown: boolean): string | nu
   let unequal = 0
   while (constants.has(unequal)) unequal++
   return String(unequal)
+}
+
+/** Like `standInFor`, if DOUBLE gives the right result for these comparisons, and a rounded value does not reach the result. */
+function standInForDouble(mentions: readonly Mention[], isShown: boolean): string | null {
+  const constants = mentions.flatMap(mention => mention.constants)
+  const areSmall = constants.length > 0 && constants.every(constant => Math.abs(Number(constant)) < 2 ** 53)
+  return areSmall && !isShown ? standInFor(mentions, isShown) : null
+}
+
+function asDouble([type, value]: Part, other: string, fail: string): string {
+  if (type !== 'VARCHAR') return isNumeric(type) ? `${value}::DOUBLE` : other
+  const double = `TRY_CAST(${value} AS DOUBLE)`
+  return `CASE WHEN ${double} IS NULL THEN ${other} WHEN regexp_full_match(${value}, ${JSON_NUMBER}) THEN ${double} ELSE ${fail} END`
 }
 
 /** `other` is the SQL for a value that is no number. A number that the type would round is a failure. */
