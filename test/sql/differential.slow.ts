@@ -63,7 +63,8 @@ const file = fc
 
 function valuesOf(messages: readonly (string | null)[], name: keyof typeof fields): unknown[] {
   const parsed = messages.map(text => (text?.endsWith('}') === true ? JSON.parse(text) : null))
-  const at = (message: any, path: readonly string[]) => path.reduce((value, step) => value?.[step], message)
+  const at = (message: unknown, path: readonly string[]) =>
+    path.reduce((value, step) => (value as Record<string, unknown> | null)?.[step], message)
   return parsed.flatMap(message => fields[name].paths.map(path => at(message, path))).filter(value => value != null)
 }
 

@@ -99,7 +99,7 @@ describe('queries', { concurrency: 2 }, () => {
   test('fields of JSON in a topic of bytes can be named, and those that typed columns lack are reported', async () => {
     const topic = 'plain'
     const values = ['{"country":"fr","amount":3.5,"user":{"id":1}}', '{"amount":1,"country":"fr","a/b":18446744073709551615}', 'text']
-    await topicWith(topic, [...values, '{"country":"de","amount":2,"user":{"id":2,"tags":["x"]}}'])
+    await topicWith(topic, [...values, '{"country":"de","amount":2,"user":{"id":2,"tags":["x"]}}'], { 'bayou.value.format': 'bytes' })
     const sql = 'SELECT country, sum(amount) FROM plain GROUP BY 1 ORDER BY 1'
     const parsed = await api.call('POST /sql', { sql })
     assert.deepEqual(parsed.rows.flat(), ['de', 2, 'fr', 4.5, null, null])
@@ -162,7 +162,9 @@ describe('queries', { concurrency: 2 }, () => {
       ])
       await api.call('POST /topics/:topic/records', { topic: 'avro', records: [{ value: { base64: bytes.toString('base64') } }] })
     }
-    assert.deepEqual(await rowsOf(api, 'SELECT n, tags FROM avro ORDER BY n'), [
+    const sql = 'SELECT n, tags FROM avro ORDER BY n'
+    await assert.rejects(rowsOf(api, sql), { code: 'INCOMPLETE', message: /reads its default \("tags": 1 row\)/ })
+    assert.deepEqual((await api.call('POST /sql', { sql, allowIncomplete: true })).rows, [
       [1, null],
       [2, { a: 7 }],
     ])

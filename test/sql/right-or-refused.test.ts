@@ -82,7 +82,7 @@ test('a field of several types is seen whole, or the refusal says how to read it
   const both = (n: unknown) => ({ n, user: { n } })
   await mixed('kinds', [both(10), both(20), both(0)], [both('30'), both('n/a'), both({ a: 1 }), {}])
   for (const n of ['n', 'k.user.n']) {
-    await expect(`SELECT count(${n}), count(*) FILTER (${n} IS NULL) FROM kinds k`, [6, 2])
+    await expect(`SELECT count(${n}), count(*) FILTER (${n} IS NULL), count(DISTINCT ${n}) FROM kinds k`, [6, 2, 6])
     await expect(`SELECT sum(TRY_CAST(${n} AS DOUBLE)), count(*) FILTER (${n} IN ('n/a', '10')) FROM kinds k`, [60, 2])
     await expect(`SELECT count(*) FROM kinds k WHERE ${n} > 15`, [2])
     await expect(`SELECT count(*) FILTER (${n} <> 0), count(*) FILTER (NOT ${n} = 30), count(${n}) FROM kinds k`, [5, 5, 6])

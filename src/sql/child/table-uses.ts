@@ -249,8 +249,8 @@ function rolesIn(node: Node, isUnderCondition: boolean): (readonly [Node, Partia
     ...children(node, 'children'),
     ...argumentsOf(node),
   ]
-  if (/^OPERATOR_IS(_NOT)?_NULL$/.test(type) || (name === 'count' && node['distinct'] !== true))
-    return operands.map(operand => [operand, { role: 'presence' }])
+  if (/^OPERATOR_IS(_NOT)?_NULL$/.test(type) || name === 'count')
+    return operands.map(operand => [operand, { role: node['distinct'] === true ? 'distinct' : 'presence' }])
   const isLike = /^!?~~\*?$/.test(name)
   const constants = operands.flatMap(operand => literalOf(operand) ?? [])
   if (!(isLike || type.startsWith('COMPARE_')) || constants.length !== operands.length - 1) return []

@@ -29,9 +29,9 @@ export interface Mention {
   readonly table: readonly string[]
   /**
    * What happens to the value. `presence`: it is counted or tested for NULL. `equals`, `differs` and `order`: it is compared with
-   * `constants`. `value`: anything else.
+   * `constants`. `distinct`: its different values are counted. `value`: anything else.
    */
-  readonly role: 'presence' | 'cast' | 'equals' | 'differs' | 'order' | 'value'
+  readonly role: 'presence' | 'distinct' | 'cast' | 'equals' | 'differs' | 'order' | 'value'
   readonly constants: readonly (string | number)[]
   /** Whether it is cast to text. */
   readonly isText: boolean

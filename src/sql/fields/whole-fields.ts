@@ -59,6 +59,8 @@ export function scalarTypeOf({ type, sqlType, steps }: Column): string {
 /** Whether a mention gives the same result if the field is text. `types` are those of its columns. */
 export function takesText({ role, constants }: Mention, types: readonly string[]): boolean {
   if (role === 'presence' || role === 'cast') return true
+  // Equal numbers of two types have different texts.
+  if (role === 'distinct') return new Set(types.filter(isNumeric)).size <= 1
   const isExact = types.every(type => type === '' || type === 'VARCHAR' || INTEGER.test(type))
   const isText = (constant: string | number): boolean => typeof constant === 'string' && (isExact || !MAY_BE_TYPED.test(constant))
   return (role === 'equals' || role === 'differs') && constants.every(isText)
