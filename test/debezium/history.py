@@ -206,7 +206,7 @@ class History:
         return rows
 
     def differences(self, expected, found):
-        """Yields the column, if the row is there, and a text. Columns that the database has dropped may stay."""
+        """Yields the column, if the row is there, and a text. A column may stay under its old name, or until a change shows that it was dropped."""
         key_of = lambda row: tuple(row.get(name) for name in ["home", *self.key])
         left = {key_of(row): row for row in expected}
         for row in found:

@@ -43,6 +43,8 @@ export const walks: Walks = {
     await reader.block('FROM current.shop.public.orders', { soon: /1,ada,24\.9\s+3,eve,42\.5/ })
     await reader.inline('bayou table', { soon: /current\/shop\.public\.orders/ })
 
+    await reader.block('bayou table accept', { prints: /has no flaw/ })
+
     await send('crm.public.customers')
     await reader.block('bayou topics alter')
     await reader.sh('bayou table crm.public.customers', { soon: /current\/crm\.public\.customers/ })
