@@ -18,7 +18,6 @@ import { record } from './support.ts'
 
 /** The fields of all answers that these tests read. */
 interface Answer {
-  metadata: { properties: Record<string, string> }
   currentFlaws: string[]
   findings: { subject: string; message: string }[]
   warnings: string[]
@@ -40,7 +39,9 @@ const gauge = async (name: string) => Number(new RegExp(`^${name} (.*)$`, 'm').e
 const propertyOf = async (name: string) => (await load(`current/${name}`)).metadata.configuration[flawsProperty] ?? ''
 
 async function expectTold(name: string, flaw: RegExp, topics: number): Promise<void> {
-  assert.match((await http(`/iceberg/v1/namespaces/current/tables/${name}`)).metadata.properties[flawsProperty]!, flaw)
+  const refusal = await fetch(`http://127.0.0.1:${leader!.addresses.http!.port}/iceberg/v1/namespaces/current/tables/${name}`)
+  assert.equal(refusal.status, 400)
+  assert.match(await refusal.text(), flaw)
   assert.match((await http(`/api/v1/topics/${name}/table`)).currentFlaws.join(), flaw)
   await patiently('the gauge', async () => (await gauge('bayou_current_flawed_topics')) === topics)
   await patiently('the finding', async () => {
@@ -98,7 +99,7 @@ test('records count as upserted, also if their upsert began during their flush',
 })
 
 test('every reader is told of rows that were gone when their topic was typed, until they change', async () => {
-  const id = await cluster.createTopic('typed', leader!, 1, { 'bayou.current.table': 'true' })
+  const id = await cluster.createTopic('typed', leader!, 1, { ...kept, 'bayou.value.format': 'bytes' })
   await produceAndUpsert('typed', [record('a', { n: 1 }, Date.now() - 5000)])
   await leader!.engine.deleteRecords(id, 0, 1)
   await patiently('the deletion', async () => (await load('topics/typed')).fileCount === 0)

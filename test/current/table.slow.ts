@@ -26,9 +26,8 @@ test('values are carried over, also to a key whose insert comes before or after 
   assert.match((await sql('FROM current.docs')).warnings[0]!, /placeholder in "body"/)
   const rowsInFiles = [...(await upserted('docs')).allFiles()].map(({ records }) => records)
   assert.deepEqual(rowsInFiles, [3], 'the row with the placeholder waits')
-  const waiting = await sql('SELECT id FROM current.docs WHERE id = 30')
-  assert.deepEqual(waiting.rows, [[30]], 'but not in SQL')
-  assert.match(waiting.warnings.join(), /placeholder in "body"/)
+  assert.deepEqual(await sql('SELECT id FROM current.docs WHERE id = 30'), { rows: [[30]], warnings: [] }, 'but not in SQL')
+  assert.match((await sql('SELECT body FROM current.docs')).warnings.join(), /placeholder in "body"/)
   await client.produce('docs', 0, [
     change('u', 25, 3, { n: 0, body: 'late' }),
     change('d', 30, 3, null, 'newkey'),

@@ -254,9 +254,9 @@ scene('a receipt names a topic that was derived from a named one after the erasu
   await site.derive('below', 'mails')
   await site.call('PATCH', '/topics/mails/configs', { configs: { 'cleanup.policy': 'compact' } })
   const erased = site.erase('users')
-  await site.until('/topics/below/erasures', ({ erasures }) => erasures[0]?.step === 'lanes')
+  await site.until('/topics/below/erasures', ({ erasures }) => erasures[0]?.step === 'history')
   // The erasure in this topic begins later, and so keeps that in users running.
-  await run.sleep(30_000)
+  await run.sleep(40_000)
   await site.derive('slow', 'users')
   await site.until('/topics/mails/erasures', ({ erasures }) => erasures[0].step === 'done')
   await site.derive('late', 'below')
