@@ -111,6 +111,7 @@ export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<Mai
   return {
     select: `SELECT ${shown.map(field => `${typedValue(field, identifier(field.name))} AS ${identifier(field.name)}`).join(', ')} FROM ${rows}`,
     columns: shown,
+    dropped: read.dropped,
     records: asRecords(rows, columns, source, facts),
     files: [...stored.files.map(file => withValues(file, facts)), ...step.files],
   }

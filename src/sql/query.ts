@@ -183,11 +183,12 @@ async function answer(
   }
 }
 
-function ofMaintainedRows(view: TopicView, { columns, files }: MaintainedRows): TopicView {
+function ofMaintainedRows(view: TopicView, { columns, dropped, files }: MaintainedRows): TopicView {
   return {
     ...view,
     selectFrom: undefined,
     columns,
+    dropped,
     table: { ...view.table, files },
     progress: view.progress && { ...view.progress, stale: [] },
   }

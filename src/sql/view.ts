@@ -42,6 +42,8 @@ export interface MaintainedTopic {
 export interface MaintainedRows {
   readonly select: string
   readonly columns: readonly DeltaField[]
+  /** The columns of the topic's table that the rows rightly lack. */
+  readonly dropped?: ReadonlySet<string>
   /** The same rows as the table of the topic would have them, and the files that they come from. */
   readonly records: string
   readonly files: readonly TableFile[]

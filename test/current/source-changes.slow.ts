@@ -189,6 +189,14 @@ test('a dropped column leaves the table and its files, and does not come back wi
   for (const { path } of table.allFiles()) assert.ok(!Buffer.from((await cluster.store.get(`current/dropped/${path}`))!).includes('secret'))
 })
 
+test('a message that is stored as bytes does not make a dropped column count as missing', async () => {
+  await cluster.createTopic('dropped_bytes', leader!, 1, kept)
+  const repeating = '{"after":{"id":1,"old":1,"n":1,"n":1},"source":{"connector":"postgresql","lsn":1},"op":"c"}'
+  await produceAndUpsert('dropped_bytes', [record('{"id":1}', repeating, startMs)])
+  await client.produce('dropped_bytes', 0, [at('c', 2, 2, { n: 2 })])
+  assert.doesNotMatch((await sql('FROM current.dropped_bytes')).warnings.join(), /old/)
+})
+
 test('a flaw refuses the statements that read it and the catalog, until it is accepted, and a later one does so again', async () => {
   const catalog = () => fetch(`http://127.0.0.1:${other!.addresses.http!.port}/iceberg/v1/namespaces/current/tables/alarm`)
   await cluster.createTopic('alarm', leader!, 1, kept)

@@ -2,7 +2,7 @@
 import functools
 import re
 import sys
-from datetime import date, datetime
+from datetime import date, datetime, timezone
 from decimal import Decimal
 from typing import NamedTuple
 
@@ -18,7 +18,7 @@ sys.path.append(str(ROOT / "examples"))
 from duckdb_delta import connect
 
 duckdb = functools.cache(connect)
-ROUNDED = re.compile(r'Values of \S+ are in no column, only in value \(("after.amount\w*": \d+ that the column would round(, )?)+\)\.')
+ROUNDED = re.compile(r'Values of \S+ are in no column, only in value \(("after.amount\w*": \d+ that the column would round(, )?)+\)\..*')
 
 
 class Found(NamedTuple):
@@ -47,8 +47,14 @@ def typed(type, value):
         return [typed(type[:-2], item) for item in value]
     if type == "BLOB":
         return re.sub(rb"\\x([0-9A-F]{2})", lambda found: bytes.fromhex(found[1].decode()), value.encode())
-    parsers = {"BIGINT": int, "FLOAT": as_float, "DOUBLE": float, "DECIMAL": Decimal, "DATE": date.fromisoformat, "TIMESTAMP": datetime.fromisoformat}
+    parsers = {"BIGINT": int, "FLOAT": as_float, "DOUBLE": float, "DECIMAL": Decimal, "DATE": date.fromisoformat, "TIMESTAMP": in_utc}
     return parsers[re.match(r"\w+", type)[0]](value)
+
+
+def in_utc(text):
+    """SQL shows a local time without a zone, and the other readers as UTC."""
+    time = datetime.fromisoformat(text)
+    return time.replace(tzinfo=time.tzinfo or timezone.utc)
 
 
 def flaws_in(properties):

@@ -118,6 +118,8 @@ export interface StepParts {
 
 export interface ReadStep extends ReadChanges {
   readonly columns: readonly NextColumn[]
+  /** The columns of the topic's table that the database has dropped. */
+  readonly dropped: ReadonlySet<string>
   /** Whether the stored files do not fit `columns`, and must all be rewritten. */
   readonly changesStored: boolean
   /** Whether the schema registry did not answer, so that a schema change may be missing. */
@@ -203,6 +205,7 @@ export async function readStep(stepParts: StepParts): Promise<ReadStep> {
     leftOut: [...read.leftOut, ...earlierNames.flatMap(([, names]) => names)],
     isDoubtful: isDoubtful || keyIds === null,
     columns,
+    dropped,
     changesStored: changesStored(all) || all.some(({ field, from }) => from !== null && dropped.has(field.name)),
     lacksNotes: stored.notes !== null && noted === null,
     setAside: (path, ranges) => job.changes('setAside', { id, columns: fields, records, path, ranges }),

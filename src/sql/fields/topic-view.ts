@@ -48,6 +48,8 @@ export interface TopicView extends Formats {
    * table.
    */
   readonly roots: readonly (readonly string[])[]
+  /** The columns in `roots` that the view rightly lacks, because the database has dropped them. */
+  readonly dropped?: ReadonlySet<string> | undefined
   readonly references: readonly TableReference[]
   readonly uses: readonly TableUse[]
   /** If set, only these names of the statement are the user's, so no other is ambiguous. */
