@@ -18,12 +18,13 @@ after(async () => {
 })
 const httpOf = (id: number): string => `http://127.0.0.1:${brokers[id]!.addresses.http!.port}`
 const json = { 'bayou.value.format': 'json' }
+const bytesFormat = { 'bayou.value.format': 'bytes' }
 const kept = { 'retention.ms': '-1' }
 
 type Fields = Record<string, unknown>
 
-async function ask(sql: string) {
-  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ sql }) }
+async function ask(sql: string, allowIncomplete = false) {
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ sql, allowIncomplete }) }
   const response = await fetch(`${httpOf(1)}/api/v1/sql`, init)
   const body = (await response.json()) as { columns: { name: string }[]; rows: unknown[][]; warnings: string[]; error: string }
   return { status: response.status, ...body }
@@ -36,7 +37,7 @@ async function refusalOf(name: string): Promise<string> {
 
 /** Returns `<partition>@<offset>` of each row. A row of a database has no offset, so its `id` and `total` name its last record. */
 async function placesOf(name: string, partitions = 1): Promise<string[]> {
-  const { status, columns, rows, error } = await ask(`FROM current."${name}"`)
+  const { status, columns, rows, error } = await ask(`FROM current."${name}"`, true)
   assert.equal(status, 200, error)
   const places = new Map<string, string>()
   const identityOf = ({ id, total }: Fields): string => JSON.stringify([id, total])
@@ -127,7 +128,7 @@ test("Debezium's deletes and truncates count in every format", async () => {
     [json, withSchema],
     [json, value => ({ ...value, source: undefined })],
     [{ ...json, 'bayou.value.columns.max': '2' }, value => value],
-    [{}, value => `\ufeff${JSON.stringify(withSchema(value), null, 2)}`],
+    [bytesFormat, value => `\ufeff${JSON.stringify(withSchema(value), null, 2)}`],
     [schema, avro],
     [{ ...schema, 'bayou.value.columns.max': '7' }, avro],
   ]
@@ -202,7 +203,7 @@ for (const [format, configs] of Object.entries({ bytes: {}, json, auto: { 'bayou
     assert.deepEqual(await offsetsAfter(`flat-${format}`, configs, rows), [1])
   })
 
-  test(`${format}: a left-out value and change events without a key are warned of while they count`, async () => {
+  test(`${format}: a left-out value and change events without a key are refused while they count`, async () => {
     const name = `flawed-${format}`
     const withBody = (op: string, id: number, total: number, body: string) => ({ ...change(op, id, total), after: { id, total, body } })
     assert.deepEqual(await offsetsAfter(name, configs, [record('1', withBody('u', 1, 1, '__debezium_unavailable_value'))]), [0])
@@ -216,7 +217,7 @@ for (const [format, configs] of Object.entries({ bytes: {}, json, auto: { 'bayou
 }
 
 test('events from before the format of the topic are warned of', async () => {
-  assert.deepEqual(await offsetsAfter('older', {}, [record('1', change('c', 1, 1))]), [0])
+  assert.deepEqual(await offsetsAfter('older', bytesFormat, [record('1', change('c', 1, 1))]), [0])
   await alterTopic(client.raw, { name: 'older' }, 'bayou.value.format', 'json')
   await client.produce('older', 0, [record('2', change('c', 2, 2))])
   assert.match(await refusalOf('older'), /bayou\.value\.format=auto/)

@@ -250,16 +250,13 @@ scene('a receipt names a topic that got another name during the erasure, and one
   assert.match(notReached, /Rows of letters that were left when its name was mails/)
 })
 
-scene('a receipt names a topic that was derived from a named one after the erasure above that had ended', async (site, run) => {
+scene('a receipt names a topic that was derived from a named one after the erasure above that had ended', async site => {
   await site.derive('below', 'mails')
-  await site.source('staff')
-  await site.derive('slow', 'staff')
   await site.call('PATCH', '/topics/mails/configs', { configs: { 'cleanup.policy': 'compact' } })
   const erased = site.erase('users')
-  await site.until('/topics/below/erasures', ({ erasures }) => erasures[0]?.step === 'history')
-  // The erasure in this topic begins later, and so keeps that in users running. A new topic would delay all erasures alike.
-  await run.sleep(40_000)
-  await site.alter('slow', 'users')
+  await site.until('/topics/below/erasures', ({ erasures }) => erasures[0]?.step === 'lanes')
+  // The erasure in this topic begins later, and so keeps that in users running.
+  await site.derive('slow', 'users')
   await site.until('/topics/mails/erasures', ({ erasures }) => erasures[0].step === 'done')
   await site.derive('late', 'below')
   assert.notEqual((await site.call('GET', '/topics/users/erasures')).erasures[0].step, 'done')

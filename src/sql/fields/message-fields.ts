@@ -188,7 +188,12 @@ function withTypeHint(error: unknown, views: readonly TopicView[]): unknown {
 function namedIn({ table, roots, dropped, uses }: TopicView, all = messageColumns(table.fields).flatMap(withDescendants)): NamedColumn[] {
   const columnsIn = (root: readonly string[]): Column[] =>
     all.filter(({ names }) => names.length === root.length + 1 && startsWith(names, root))
-  return roots.flatMap(root => namedColumns(columnsIn(root).filter(({ names }) => dropped?.has(names.at(-1)!) !== true), uses))
+  return roots.flatMap(root =>
+    namedColumns(
+      columnsIn(root).filter(({ names }) => dropped?.has(names.at(-1)!) !== true),
+      uses,
+    ),
+  )
 }
 
 /** Returns the columns that the statement computes with. Inside the lists and structs that it takes, only its words tell. */
