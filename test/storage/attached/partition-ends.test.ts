@@ -128,7 +128,7 @@ test('the status tells of a table with so many files that its offsets delay othe
 
 scenario('rows that share old offsets after a rewrite move the ends', async world => {
   await world.rows.append(`${b}1`, `${a}2`)
-  const logs = await world.start()
+  const logs = await world.start(4, { acceptedVersion: () => 100 })
   await world.rows.optimize()
   await world.rows.vacuum()
   await endsOf(logs)
