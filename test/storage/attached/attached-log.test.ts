@@ -9,7 +9,7 @@ import { FaultyStore } from '../../support/faulty-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { RowTable, consume, metadataOf } from './row-table.ts'
-import { attachedTable, parquet, source } from './support.ts'
+import { acceptStop, attachedTable, parquet, source } from './support.ts'
 import { ChunkCache } from '../../../storage/partition/chunk-cache.ts'
 
 interface Scene {
@@ -117,6 +117,7 @@ for (const hasStats of [true, false]) {
     await table.tryPoll(1000)
     await rows.commit({ removes: [add] }, 'RESTORE')
     await rows.append('c1')
+    if (hasStats) await acceptStop(table)
     assert.deepEqual(await consume(store, table), ['0:a1', hasStats ? '2:c1' : '1:c1'])
   })
 }

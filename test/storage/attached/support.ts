@@ -1,4 +1,5 @@
 /** Tables of another program in a store in memory, and the brokers that have attached them. */
+import assert from 'node:assert/strict'
 import { AttachedTable } from '../../../storage/attached/attached-table.ts'
 import type { AttachedTableDependencies } from '../../../storage/attached/attached-table.ts'
 import type { AttachedReadsDependencies } from '../../../storage/attached/attached-reads.ts'
@@ -43,9 +44,21 @@ export function attachedTable(
     config: { ...everything, ...config },
     isReadOnly: false,
     warn: () => undefined,
+    acceptedVersion: (): number => acceptedVersions.get(table) ?? -1,
     ...more,
   }
-  return new AttachedTable(deps, topic)
+  const table: AttachedTable = new AttachedTable(deps, topic)
+  return table
+}
+
+const acceptedVersions = new WeakMap<AttachedTable, number>()
+
+/** Asserts that the topic has stopped before a change that it cannot compare, and follows its advice. */
+export async function acceptStop(table: AttachedTable): Promise<void> {
+  await assert.rejects(table.poll(), ({ message }: Error) => {
+    acceptedVersions.set(table, Number(/has stopped.*bayou\.attach\.accept\.version=(\d+)$/.exec(message)![1]))
+    return true
+  })
 }
 
 export function fileOf(name: string, rows: number): AddFile {

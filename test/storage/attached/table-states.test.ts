@@ -8,7 +8,7 @@ import { shapeOf } from '../../../storage/attached/source-schema.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { RowTable, consume, metadataOf } from './row-table.ts'
-import { attachedTable, parquet, source, topic } from './support.ts'
+import { acceptStop, attachedTable, parquet, source, topic } from './support.ts'
 import { ChunkCache } from '../../../storage/partition/chunk-cache.ts'
 
 interface Scene {
@@ -109,6 +109,7 @@ for (const [damage, reason] of [
       await spoil()
       await assert.rejects(read(3), reason)
       await rows.become(rows.files.filter(file => file !== bad))
+      await acceptStop(table)
       await table.poll()
       assert.equal(table.trouble, null)
     },
