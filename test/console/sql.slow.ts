@@ -109,7 +109,7 @@ describe('SQL in the console', needsBrowser, () => {
     // Its offsets also count the marker of a transaction.
     assert.equal(await row.getByRole('cell').nth(2).innerText(), '1')
     await api.call('PATCH /derived-topics/:topic', { topic: 'ids', onError: 'stop' })
-    await api.call('POST /derived-topics', { name: 'none', sql: 'SELECT id FROM orders WHERE id < 0', from: 'latest', skipFiltered: true })
+    await api.call('POST /derived-topics', { name: 'none', sql: 'SELECT id FROM orders WHERE id < 0', from: 'latest', onError: 'list' })
     await api.call('POST /topics/:topic/records', { topic: 'orders', records: [{ value: 'bad' }] })
     await sees(row, 'Derived, stopped')
     await link(page, 'ids').click()
