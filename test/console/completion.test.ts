@@ -76,7 +76,7 @@ test('a chart sorts times, has a line for each category, and leaves out what is 
       ['infinity', 'fr', '9.00'],
     ],
   }
-  assert.deepEqual(linesOf(result as never, firstAxes(result.columns)!, 6), {
+  assert.deepEqual(linesOf(result as never, firstAxes(result as never)!, 6), {
     xs: [60, 120],
     lines: [
       { label: 'fr', values: [-1, 2.5] },

@@ -295,7 +295,7 @@ describe('the console', needsBrowser, () => {
     const page = await open(t, at('topics/held'))
     await sees(rowsOf(page, 'Messages'), 'before')
     assert.equal((await exported(page, 'all', 'jsonl')).trim().split('\n').length, 1)
-    const warning = page.locator('.toast', { hasText: /Exported 1 message.*An open transaction is blocking/ })
+    const warning = page.locator('.toast', { hasText: /Exported 1 message\s+An open transaction is blocking/ })
     await warning.waitFor()
     await assertAccessible(page)
     // A confirmation without a warning goes by itself.
