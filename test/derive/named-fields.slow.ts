@@ -165,13 +165,11 @@ test('the fields that a query names', async t => {
       '(SELECT max(x) FROM unnest([n]) u(x))',
     ])
       assert.match(
-        (await run(`SELECT ${item} AS x FROM t`, [{ n: 1, seen: time }], [{ n: '4', seen: 'so on' }])).join(),
+        (await run(`SELECT ${item} AS x FROM t`, [{ n: 1, seen: time }], [{ n: 'four', seen: 'so on' }])).join(),
         /^0 type (n|seen)$/,
         item,
       )
-    assert.deepEqual(await run('SELECT seen AS timestamp, n FROM t', [{ n: 1, seen: time }], [{ seen: '2026-03-01 00:00:00' }]), [
-      '0 type seen',
-    ])
+    assert.deepEqual(await run('SELECT seen AS timestamp, n FROM t', [{ n: 1, seen: time }], [{ seen: 'March 1' }]), ['0 type seen'])
   })
 
   await t.test('a field that is compared with a word is a text there, and a time that is printed anew is named', async () => {

@@ -244,14 +244,15 @@ test('queries of derived topics', async t => {
       { id: 9007199254740991, price: 2 },
       { id: 2, price: 2.5 },
       '{"id":123456789012345678901,"price":3}',
-      { id: '5' },
+      { id: 'five' },
       '{"id":1,"price":0.10000000000000001}',
+      { id: '5' },
     ]
     const { values, failed } = await (await query('SELECT id + 0 AS id, price * 2 AS twice FROM t')).run(records)
     assert.deepEqual(
       [values, failed],
       [
-        ['{"id":9007199254740991,"twice":4}', '{"id":2,"twice":5.0}', '{"id":1,"twice":0.2}'],
+        ['{"id":9007199254740991,"twice":4}', '{"id":2,"twice":5.0}', '{"id":1,"twice":0.2}', '{"id":5,"twice":null}'],
         ['2 type id', '3 type id'],
       ],
     )

@@ -22,7 +22,7 @@ export interface Change {
 export type Misfit = readonly [column: Column, other: Column | null, isRounded?: boolean]
 
 const WIDEST = 'decimal(38,18)'
-/** The next wider type. A DOUBLE does not widen to a decimal, because that would also accept digits in quotes. */
+/** The next wider type. A DOUBLE does not widen to a decimal, because that would also accept codes such as `"007"`. */
 const next: Readonly<Record<string, LeafType>> = { integer: 'long', long: 'double', float: 'double' }
 /** An INTEGER may become a BIGINT, a DOUBLE, a text, and then what a schema declares. */
 const CHANGES_MAX = 4
