@@ -120,7 +120,7 @@ test('Iceberg readers find the rows of the Delta table', { skip: noDeltaReaders 
   await t.test('names with which a reader would fail on the whole table', async () => {
     await client.create('odd', 1, { 'bayou.value.format': 'auto' })
     const messages = [
-      { log: { level: 1 }, 'tags.element': 2, __filename: 3, pair: { metadata: 'a', value: 'b' } },
+      { log: { level: 1 }, Log: 0, 'tags.element': 2, __filename: 3, pair: { metadata: 'a', value: 'b' } },
       { 'log.level': 4, tags: [5], 'headers.element': 6 },
     ]
     for (const [at, message] of messages.entries()) {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import avsc from 'avsc'
 import { urlOf } from '../admin/support.ts'
-import { apiOf, caughtUp, clusterOf, create, derivedValues } from '../derive/support.ts'
+import { apiOf, caughtUp, clusterOf, create, derivedValues, send } from '../derive/support.ts'
 import { withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'
 
@@ -32,6 +32,13 @@ test('SQL types of columns', async t => {
     assert.deepEqual(await derived('shifted', sql), [expected])
     await derived('copied', 'SELECT pickup, paid FROM rides')
     assert.deepEqual(await rows(sql.replace('rides', 'copied')), [Object.values(expected)])
+  })
+
+  await t.test('the current state has the types of its topic', async () => {
+    const schema = { type: 'struct', fields: [{ field: 'pickup', type: 'int64', name: 'io.debezium.time.Timestamp' }] }
+    await api.call('POST /topics', { name: 'cabs', partitions: 1, configs: { ...auto, 'cleanup.policy': 'compact' } })
+    await send(api, 'cabs', [{ schema, payload: { pickup: Date.UTC(2026, 2, 1, 10) } }], { key: 'a' })
+    assert.deepEqual(await rows(`SELECT ${inNewYork('pickup')} FROM current.cabs`), [['2026-03-01T15:00:00Z']])
   })
 
   await t.test('local timestamps of Avro, also in lists, maps and unions', async () => {
