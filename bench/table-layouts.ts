@@ -1,5 +1,5 @@
 /**
- * Compares tables that are partitioned by `partition` with tables whose partitions share data files (ADR 16), in one run:
+ * Compares tables that are partitioned by `partition` with tables whose partitions share data files (ADR 10), in one run:
  * `node bench/table-layouts.ts`. Measures requests and time of a flush, a cold read of one partition, and, if BAYOU_PYTHON is set
  * (test/support/delta-python.sh), filters of DuckDB, delta-rs and Spark (which needs Java and Maven) and an OPTIMIZE of delta-rs. The store
  * answers writes after 20 ms, as S3 does.

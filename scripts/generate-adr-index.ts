@@ -8,7 +8,7 @@ export function adrIndex(): string {
   return [
     '# Design decisions',
     '',
-    'Each page in this folder is an architecture decision record (ADR): a problem, what was decided, and what follows from it.',
+    'Each page in this folder is an architecture decision record (ADR), with the reasons for one part of the design.',
     '[Architecture](../ARCHITECTURE.md) describes the result. `npm run docs:adr` generates this index.',
     '',
     '| ADR | Decision |',

@@ -1,4 +1,4 @@
-/** The sizes by which the schedules, the backlog and the cache decide how long batches wait for their flush, and where (ADR 128). */
+/** The sizes by which the schedules, the backlog and the cache decide how long batches wait for their flush, and where (ADR 10). */
 
 /** A flush of so many bytes is worth its requests. */
 export const WORTHWHILE_FLUSH_BYTES = 4 * 1024 * 1024

@@ -1,6 +1,6 @@
 /**
  * The one rule for what stays in a topic and its table, as pure functions of its configs. Retention, the deletion of rows below the log
- * start, compaction and the aging of a restore all ask it (docs/internals/adr/0067-one-rule-for-what-stays.md).
+ * start, compaction and the aging of a restore all ask it (docs/internals/adr/0011-what-stays.md).
  *
  *     [ history ][ log start .. records of the topic ]
  *

@@ -1,4 +1,4 @@
-/** What a replay costs after an OPTIMIZE of delta-rs, beside a replay of the same records from Bayou's own files (ADR 172). */
+/** What a replay costs after an OPTIMIZE of delta-rs, beside a replay of the same records from Bayou's own files (ADR 5). */
 import { join } from 'node:path'
 import { TopicClient } from '../../test/readers/support.ts'
 import { storageOptions } from '../peers/delta-queue.ts'

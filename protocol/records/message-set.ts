@@ -4,7 +4,7 @@
  *
  *     offset int64, size int32, CRC-32 of the rest, magic int8, attributes int8, timestamp int64 (format 1), key bytes, value bytes
  *
- * The value of a compressed message is another message set. Logs keep record batches only (ADR 22).
+ * The value of a compressed message is another message set. Logs keep record batches only (ADR 4).
  */
 import { crc32 } from '@node-rs/crc32'
 import {

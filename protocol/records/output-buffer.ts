@@ -1,6 +1,6 @@
 /**
  * The output of a codec: one contiguous buffer that grows by doubling. Each thread keeps the memory of one such buffer for the next. New
- * memory for each batch would cost more than the codec: the kernel has to clear it, and the garbage collector to find it (ADR 83).
+ * memory for each batch would cost more than the codec: the kernel has to clear it, and the garbage collector to find it (ADR 3).
  */
 
 const CAPACITY_MIN = 64 * 1024

@@ -1,6 +1,6 @@
 /**
  * Calls zstd with contexts that are kept from one frame to the next. The synchronous functions of `node:zlib` make a stream, a context and
- * their buffers for each call, which takes longer than the frame itself (ADR 83).
+ * their buffers for each call, which takes longer than the frame itself (ADR 3).
  *
  * Node has no public way to drive a stream synchronously, so this does what `processChunkSync` of its lib/zlib.js does. If a version of Node
  * lacks these fields, the public functions are used.

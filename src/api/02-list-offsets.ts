@@ -3,7 +3,7 @@
 // and earliest pending upload (-6, v11+): -1 without tiering; or the first record, in log order, at or after a timestamp. Read-committed
 // consumers see the last stable offset as the latest, and find no record beyond it. A partition that is asked for twice is an
 // INVALID_REQUEST. v0 returns a list, in which Kafka has the starts of segments: here it has the offset that was found and the log start.
-// A mirror has the ends of its source, and a search waits for the copy (ADR 71); the replica id -2 asks for the copy as it is.
+// A mirror has the ends of its source, and a search waits for the copy (ADR 28); the replica id -2 asks for the copy as it is.
 import { KafkaError } from '../../protocol/errors.ts'
 import { ListOffsets } from '../../protocol/messages/02-list-offsets.ts'
 import type { ListOffsetsRequest, ListOffsetsResponse } from '../../protocol/messages/02-list-offsets.ts'

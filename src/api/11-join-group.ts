@@ -47,7 +47,7 @@ export const joinGroup: ApiHandler<JoinGroupRequest, JoinGroupResponse> = {
   },
 }
 
-/** Whether the member may be kafkajs behind a front, which joins again whenever it changes its front (ADR 95). */
+/** Whether the member may be kafkajs behind a front, which joins again whenever it changes its front (ADR 16). */
 export function mayHaveMoved(context: RequestContext): boolean {
   return context.connection === null && quirks.rejoinsToMove(context)
 }

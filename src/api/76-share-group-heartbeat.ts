@@ -1,6 +1,6 @@
 /**
  * ShareGroupHeartbeat (key 76, version 1): members of share groups join, leave, and get their assignment (KIP-932). Each member gets all
- * partitions of its topics (ADR 23).
+ * partitions of its topics (ADR 7).
  */
 import { errorMessage } from '../../protocol/errors.ts'
 import { ShareGroupHeartbeat } from '../../protocol/messages/76-share-group-heartbeat.ts'

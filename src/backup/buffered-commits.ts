@@ -1,4 +1,4 @@
-/** A backup reads only the store, so it gives the commits that coordinators have buffered (ADR 134) the time to get there. */
+/** A backup reads only the store, so it gives the commits that coordinators have buffered (ADR 7) the time to get there. */
 import type { Clock } from '../../storage/env.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'

@@ -1,5 +1,5 @@
 /**
- * Keeps at least as many internal bundles as there are serving brokers, so that every broker is a coordinator (ADR 64). Each broker splits
+ * Keeps at least as many internal bundles as there are serving brokers, so that every broker is a coordinator (ADR 13). Each broker splits
  * the bundles that it leads; the cluster's load balancing moves them afterwards. A packed cluster, where one home broker leads everything,
  * needs only one bundle.
  */

@@ -1,4 +1,4 @@
-/** Scales the default sizes of caches and buffers to the container's memory limit (ADR 96). */
+/** Scales the default sizes of caches and buffers to the container's memory limit (ADR 3). */
 import type { LoadedConfig } from './load.ts'
 import { settingOf } from './settings.ts'
 

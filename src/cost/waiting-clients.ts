@@ -1,5 +1,5 @@
 /**
- * Tracks the producers that wait for each acknowledgement (ADR 86). Their writes may use the *reserve*: the part of the cost budget for
+ * Tracks the producers that wait for each acknowledgement (ADR 12). Their writes may use the *reserve*: the part of the cost budget for
  * writes that pauses have left unspent. A producer that has waited for a minute without a break cannot send faster and probably has a
  * growing queue, so it is reported.
  */

@@ -1,4 +1,4 @@
-/** Names the consumers that are behind while they spend most of their time waiting for offset commits (ADR 135). */
+/** Names the consumers that are behind while they spend most of their time waiting for offset commits (ADR 7). */
 import type { Clock } from '../../storage/env.ts'
 import { CommitCycle, PERIOD_MS } from './commit-cycle.ts'
 import type { CommittedTopic, Waiting } from './commit-cycle.ts'

@@ -1,6 +1,6 @@
 /**
  * Maintains the current-state tables of the topics whose first shard this broker leads
- * (docs/internals/adr/0053-the-current-state-as-a-table.md).
+ * (docs/internals/adr/0025-current-state.md).
  */
 import { currentTableOf } from '../../storage/current/location.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'

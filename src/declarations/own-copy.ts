@@ -33,7 +33,7 @@ export class OwnCopy {
     this.#config = config
   }
 
-  /** An error in another section does not hold up the ACLs, because a broker that starts has no earlier ones (ADR 177). */
+  /** An error in another section does not hold up the ACLs, because a broker that starts has no earlier ones (ADR 30). */
   get acls(): Declarations['acls'] {
     return this.newer?.acls ?? this.current.declarations.acls
   }

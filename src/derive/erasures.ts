@@ -1,7 +1,7 @@
 /**
  * Propagates an erasure to the topics derived from its topic: each gets an erasure of its own, which is propagated in turn. Their ids are
  * computed from the first id, so any coordinator can repeat each step. An erasure has two objects in the store: its *order* says which
- * records to erase, and its *receipt* reports the outcome. The receipt names each descendant that is not proved clean (ADR 101).
+ * records to erase, and its *receipt* reports the outcome. The receipt names each descendant that is not proved clean (ADR 27).
  */
 import { hash } from 'node:crypto'
 import { atOnce } from '../../storage/tasks/at-once.ts'

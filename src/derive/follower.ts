@@ -1,4 +1,4 @@
-/** Runs one definition of a derived topic: a Kafka client inside the broker that fetches, evaluates and commits in steps (ADR 79). */
+/** Runs one definition of a derived topic: a Kafka client inside the broker that fetches, evaluates and commits in steps (ADR 24). */
 import { maxTimestamp } from '../../protocol/records/batch.ts'
 import type { Derivation, FailedRecord } from '../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'

@@ -1,5 +1,5 @@
 /**
- * The Unix socket through which `bayou doctor` asks the broker of its own container, without credentials (ADR 157). It is in a folder that
+ * The Unix socket through which `bayou doctor` asks the broker of its own container, without credentials (ADR 29). It is in a folder that
  * only the broker's system user can enter. The broker reads nothing from a connection: it writes one JSON document and closes it.
  */
 import { createHash } from 'node:crypto'

@@ -204,7 +204,7 @@ function isSatisfied(reads: readonly PartitionFetch[], { maxWaitMs, minBytes, ma
   // Many bytes decoded from tables end the wait early, because no memory budget counts the records of a waiting fetch.
   if (bytes >= Math.min(minBytes, maxBytes) || decoded >= STORE_BYTES_ENOUGH) return true
   // `minBytes` is about the records that exist, not those that one response holds. A read ends before the batch that would exceed a limit,
-  // and at the end of a file or of the table, and no wait makes it longer (ADR 174).
+  // and at the end of a file or of the table, and no wait makes it longer (ADR 4).
   return bytes > 0 && reads.some(read => read.isBehind)
 }
 

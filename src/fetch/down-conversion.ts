@@ -1,4 +1,4 @@
-/** Collects the records of a fetch as message sets, for consumers that predate record batches (Fetch v0–3, ADR 22). */
+/** Collects the records of a fetch as message sets, for consumers that predate record batches (Fetch v0–3, ADR 4). */
 import type { Slots } from '../../storage/tasks/slots.ts'
 import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import { RECORD_BYTES_PER_PARTITION } from './batch-converter.ts'

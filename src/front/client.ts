@@ -35,7 +35,7 @@ export class Client {
   readonly stream: Stream
   readonly lines: Lines
   /**
-   * What the client takes this broker for. A front shows the cluster as one node with a fixed id (ADR 30). `one`: this broker is that node.
+   * What the client takes this broker for. A front shows the cluster as one node with a fixed id (ADR 16). `one`: this broker is that node.
    * `other`: it is another node beside it. `real`: it is the broker under its real id, as it was shown before the front began to show one
    * node. Null if that is not known.
    */

@@ -2,8 +2,8 @@
  * Chooses the id and address of the *one node*: the single broker that the clients of a front see.
  *
  * kafkajs uses its first connection for whichever node has that address. If the id of that node changes, calls in progress fail. So a
- * broker does not change its role for a connection unless it must, and is not listed under its own id while calls may go to it (ADR 92). A
- * consumer is told of no other node (ADR 95). Brokers that lead a topic are preferred (ADR 113).
+ * broker does not change its role for a connection unless it must, and is not listed under its own id while calls may go to it (ADR 16). A
+ * consumer is told of no other node (ADR 16). Brokers that lead a topic are preferred (ADR 16).
  *
  * `Client.role` is what the client takes this broker for: the one node (`one`), another node (`other`), or the broker under its real id
  * (`real`). `Client.use` is `forwarding` once the client has sent a request to forward, and `beside` if it may know this broker by its real
@@ -60,7 +60,7 @@ type Bias = 'first' | 'last' | 'first of equals' | 'last of equals' | null
 /**
  * Returns the node for a FindCoordinator response. That is a node that the client knows, unless it must ask for metadata, which an unknown
  * node makes it do. That holds for a group member that must leave this broker, and once for a transactional producer that may know no other
- * broker: it could not commit after a crash of this one (ADR 168).
+ * broker: it could not commit after a crash of this one (ADR 16).
  */
 export function coordinatorFor(call: Call, client: Client): BrokerNode {
   if (client.role === null) noteUse('beside', call, client)
@@ -91,7 +91,7 @@ export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySe
   if (isHere && client.role === 'real') return [ownNode(call)]
   // A transaction fails if no listed broker names its coordinator, so this one stays listed unless calls may go to it.
   const listsItself = client.isProducer ? client.role === 'real' : client.isTransactional && client.use === 'beside'
-  // Only the node of a client's first connection can lose its id (ADR 92).
+  // Only the node of a client's first connection can lose its id (ADR 16).
   const listsOthers = client.isProducer || (client.isTransactional && client.isFirst)
   const isListed = ({ incarnation }: Candidate): boolean =>
     leaderIds === null || (incarnation === broker.engine.incarnation ? listsItself : listsOthers)

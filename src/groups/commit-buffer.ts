@@ -1,5 +1,5 @@
 /**
- * The commits of groups with `bayou.commit.durability=buffered`, for one partition of `__consumer_offsets` (ADR 134). A commit is answered
+ * The commits of groups with `bayou.commit.durability=buffered`, for one partition of `__consumer_offsets` (ADR 7). A commit is answered
  * before it is durable if its loss can only make the group read records again. The buffer keeps the newest such offset of each partition,
  * and writes it after `HOLD_MS`, or before any other write.
  */

@@ -128,7 +128,7 @@ export class OffsetRequests {
     this.#options = options
   }
 
-  /** Whether the commits of a group may be answered before they are durable (ADR 134). */
+  /** Whether the commits of a group may be answered before they are durable (ADR 7). */
   isBuffered(groupId: string): boolean {
     return this.#options.groupConfig(groupId, COMMIT_DURABILITY) === 'buffered'
   }

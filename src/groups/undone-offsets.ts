@@ -1,6 +1,6 @@
 /**
  * A crash can undo a buffered commit, and retention or DeleteRecords can then delete the record at the older offset that is left. A consumer
- * would reset that offset, by default to the end of the log, and skip records. So it gets the log start instead (ADR 134).
+ * would reset that offset, by default to the end of the log, and skip records. So it gets the log start instead (ADR 7).
  */
 import type { Clock } from '../../storage/env.ts'
 import type { TopicId } from '../../storage/types.ts'

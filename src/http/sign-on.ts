@@ -1,4 +1,4 @@
-/** The routes with which the console signs in by OpenID Connect (ADR 46). */
+/** The routes with which the console signs in by OpenID Connect (ADR 29). */
 import { ZodError } from 'zod'
 import type { Clock } from '../../storage/env.ts'
 import { issuerSettingsOf } from '../config/listeners.ts'

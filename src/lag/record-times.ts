@@ -1,4 +1,4 @@
-/** Finds the next record of a group at the leader of its partition. Searches that need the store are rationed (ADR 138). */
+/** Finds the next record of a group at the leader of its partition. Searches that need the store are rationed (ADR 7). */
 import { agesFromMs } from '../../storage/delta/retained.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Clock } from '../../storage/env.ts'

@@ -1,4 +1,4 @@
-/** Infers the applications of a source from its groups and topic names (ADR 71). An application has to migrate with all its topics. */
+/** Infers the applications of a source from its groups and topic names (ADR 28). An application has to migrate with all its topics. */
 
 export interface SourceGroup {
   readonly name: string

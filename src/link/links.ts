@@ -1,4 +1,4 @@
-/** Runs the journal's links on this broker (ADR 62). The code of links is loaded when the first one starts. */
+/** Runs the journal's links on this broker (ADR 28). The code of links is loaded when the first one starts. */
 import { KafkaError } from '../../protocol/errors.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { isMirror } from '../../storage/journal/links.ts'

@@ -1,5 +1,5 @@
 /**
- * The key with which a broker process proves who it is (ADR 26). The journal lists its public half; the private half exists only in memory.
+ * The key with which a broker process proves who it is (ADR 29). The journal lists its public half; the private half exists only in memory.
  * TLS needs a certificate around the key, so there is a minimal one (RFC 8410). Nothing in it is checked except the key.
  */
 import { X509Certificate, generateKeyPairSync, hash, sign } from 'node:crypto'

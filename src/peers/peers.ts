@@ -1,4 +1,4 @@
-/** Sends Kafka requests to other brokers (ADR 26). The receiver applies neither ACLs nor quotas to them. */
+/** Sends Kafka requests to other brokers (ADR 29). The receiver applies neither ACLs nor quotas to them. */
 import type { Api } from '../../protocol/schema/api.ts'
 import type { Lifeline, PeerRoute } from '../../storage/cluster/context.ts'
 import type { Clock, Timer } from '../../storage/env.ts'

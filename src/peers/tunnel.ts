@@ -1,5 +1,5 @@
 /**
- * Carries the connections between two brokers through the store while the network between them is cut (ADR 115). It passes their TLS bytes
+ * Carries the connections between two brokers through the store while the network between them is cut (ADR 14). It passes their TLS bytes
  * to the other broker's own listener, so they are authenticated and encrypted as on the network.
  */
 import { Duplex } from 'node:stream'

@@ -1,4 +1,4 @@
-/** Passes the batches for a mirror on to its source (ADR 62). */
+/** Passes the batches for a mirror on to its source (ADR 28). */
 import type { ProduceResponse } from '../../protocol/messages/00-produce.ts'
 import type { Forwarded } from '../link/copy/forwarder.ts'
 import type { Answer, Call, Part } from './call.ts'

@@ -1,5 +1,5 @@
 /**
- * Keeps the order of a producer without idempotence when one of its batches is refused for the moment (ADR 108). The broker cannot tell the
+ * Keeps the order of a producer without idempotence when one of its batches is refused for the moment (ADR 4). The broker cannot tell the
  * repetition of that batch from later ones that are already on their way. So it takes no more batches from the connection, and ends it. The
  * producer then sends all unacknowledged records again, in order.
  */

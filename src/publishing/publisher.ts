@@ -1,6 +1,6 @@
 /**
  * Keeps the entries of a catalog equal to the tables of the topics that this broker leads
- * (docs/internals/adr/0052-leaders-publish-their-tables.md). It only reads the engine, so no flush waits for it. It has no durable state:
+ * (docs/internals/adr/0029-access.md). It only reads the engine, so no flush waits for it. It has no durable state:
  * each entry names the cluster and the topic that it belongs to.
  */
 import { currentTableOf } from '../../storage/current/location.ts'

@@ -1,5 +1,5 @@
 /**
- * Keeps the child processes of a broker within the memory of its container (ADR 96). Each has a limit of its own, but together with the broker
+ * Keeps the child processes of a broker within the memory of its container (ADR 3). Each has a limit of its own, but together with the broker
  * they may exceed that of the container, and Kubernetes then kills all of its processes.
  */
 import type { ChildProcess } from 'node:child_process'

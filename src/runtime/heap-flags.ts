@@ -1,7 +1,7 @@
 /**
  * Tunes the garbage collector of V8. Almost all memory of a broker lies outside of the JavaScript heap: frames, the cache, files being
  * written. By default V8 derives the limit for such memory from the size of the heap alone, which is small. It therefore marks the whole
- * heap again for every 10 to 25 MB that are produced, which takes a third of all CPU under load (ADR 40). The flags set here
+ * heap again for every 10 to 25 MB that are produced, which takes a third of all CPU under load (ADR 3). The flags set here
  * derive the limit from both sizes, and let garbage grow to a share of the live memory.
  */
 import { readFileSync, readdirSync } from 'node:fs'

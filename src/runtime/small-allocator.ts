@@ -1,4 +1,4 @@
-/** Tunes glibc's allocator for a broker in a small container (ADR 96). glibc reads its settings only when a process starts. */
+/** Tunes glibc's allocator for a broker in a small container (ADR 3). glibc reads its settings only when a process starts. */
 import { containerLimit } from './container-use.ts'
 
 const SMALL_BYTES = 768 * 1024 * 1024

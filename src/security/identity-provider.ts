@@ -1,5 +1,5 @@
 /**
- * The broker as the client of an OpenID Connect provider, on behalf of the console (ADR 46). It keeps nothing of a sign-in: the browser
+ * The broker as the client of an OpenID Connect provider, on behalf of the console (ADR 29). It keeps nothing of a sign-in: the browser
  * brings what each step needs, so any broker can take any step.
  */
 import * as oidc from 'openid-client'

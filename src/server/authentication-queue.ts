@@ -1,6 +1,6 @@
 /**
  * Limits the processor time, memory and connections that the clients of a listener with TLS or SASL can take before they are authenticated
- * (P8, ADR 21).
+ * (P8, ADR 29).
  *
  * Each attempt takes a token from a bucket, and success puts it back, so only failures are limited to a rate. Without a token a connection
  * waits unread, and addresses take turns. An address from which a client has authenticated has a bucket of its own; all others share one.

@@ -1,6 +1,6 @@
 /**
  * The records of `__share_group_state`: Kafka's ShareSnapshot, the whole state of one share partition. Kafka's ShareUpdate is not used, so
- * that the topic can be compacted (ADR 23).
+ * that the topic can be compacted (ADR 7).
  *
  * Source: the message definitions ShareSnapshotKey and ShareSnapshotValue of Kafka's share coordinator.
  */

@@ -1,6 +1,6 @@
 /**
  * The pool of child processes for SQL jobs, each with its scratch folder. After a job, a process waits for the next, since starting one
- * takes longer than most queries (ADR 81). A process serves only one *holder* in all its life: the user or task that its jobs run for.
+ * takes longer than most queries (ADR 23). A process serves only one *holder* in all its life: the user or task that its jobs run for.
  */
 import { readdir } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-/** What a broker needs between a fence and its next incarnation (ADR 91). */
+/** What a broker needs between a fence and its next incarnation (ADR 3). */
 import { hostname } from 'node:os'
 import type { Clock } from '../../storage/env.ts'
 import { Journal } from '../../storage/journal/journal.ts'

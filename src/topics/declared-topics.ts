@@ -1,5 +1,5 @@
 /**
- * Creates and alters topics to match their declarations (ADR 85). Each broker applies the setting `topic.declarations` once, when it starts,
+ * Creates and alters topics to match their declarations (ADR 30). Each broker applies the setting `topic.declarations` once, when it starts,
  * because the first coordinator may have the oldest settings of the cluster. A declaration that cannot be applied remains a failing duty
  * until it can. Files of declarations use the same rules.
  */

@@ -1,5 +1,5 @@
 /**
- * Applies a shorter retention in a store that is full (docs/internals/adr/0118-a-full-store-deletes-first.md). Such a store takes no journal
+ * Applies a shorter retention in a store that is full (docs/internals/adr/0011-what-stays.md). Such a store takes no journal
  * entry and no Delta commit, so the expired files are deleted first. The usual retention check later removes them from the table.
  */
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'

@@ -1,5 +1,5 @@
 /**
- * Purges a topic from a store that is full (docs/internals/adr/0118-a-full-store-deletes-first.md). Such a store takes no journal entry, so
+ * Purges a topic from a store that is full (docs/internals/adr/0011-what-stays.md). Such a store takes no journal entry, so
  * the files are deleted first.
  */
 import type { TopicRecord } from '../../storage/journal/entries.ts'

@@ -1,6 +1,6 @@
 /**
  * Keeps the formats and the retention that a topic has inherited from the settings of a broker in its record, so that neither an absent
- * setting nor a new default takes columns or records away (ADR 166). In force is the topic's own config, else the setting if its leader was
+ * setting nor a new default takes columns or records away (ADR 11). In force is the topic's own config, else the setting if its leader was
  * given one, else the inherited value, else the first default that the config had.
  */
 import { firstDefaults } from '../../storage/journal/first-defaults.ts'

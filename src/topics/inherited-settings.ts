@@ -1,6 +1,6 @@
 /**
  * The settings that topics inherit from their leader. Each broker names its own in the journal, so that brokers can tell where they
- * disagree: a topic then changes its behavior with each move (ADR 166).
+ * disagree: a topic then changes its behavior with each move (ADR 11).
  */
 import { isDeepStrictEqual } from 'node:util'
 import { lastHost, liveIncarnations } from '../../storage/journal/cluster-state.ts'

@@ -1,4 +1,4 @@
-/** Keeps a declaration from deleting records that a topic has, unless it allows that (ADR 176). */
+/** Keeps a declaration from deleting records that a topic has, unless it allows that (ADR 30). */
 import { appendedAppId } from '../../storage/delta/app-ids.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'

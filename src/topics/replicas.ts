@@ -1,5 +1,5 @@
 /**
- * Replicas of partitions as clients see them (ADR 13). The object store replicates, so a replication factor changes nothing here. It is
+ * Replicas of partitions as clients see them (ADR 4). The object store replicates, so a replication factor changes nothing here. It is
  * stored all the same: tools compare it with what they have asked for. The replicas are the leader and the brokers that follow it by id,
  * all in sync, since each could take over: [1, 2, 0] among three brokers, [0, 0, 0] with one. A list that an administrator has named is
  * shown instead, as long as it contains the leader and all of its brokers are alive.

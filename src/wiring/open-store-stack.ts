@@ -41,7 +41,7 @@ export function openStoreStack({ config, env, metrics, store: main, providers = 
   const budget = writeBudget(config, providers)
   const observe = (request: StoreObservation): void => {
     metrics.store.operation(request)
-    // MinIO charges nothing for the listings that replace its polls (ADR 211).
+    // MinIO charges nothing for the listings that replace its polls (ADR 20).
     if (request.operation === 'list' && request.cause === 'metadata' && bucketOf(main)?.signs.locksKeys === true) return
     // Tries that the store turns away must not slow the lane down after it has recovered.
     if (request.outcome !== 'throttled' && request.outcome !== 'unavailable') budget?.count(request)

@@ -1,6 +1,6 @@
 /**
  * Follows the files of `sasl.users` and `declarations.file`. Each broker enforces the users and ACLs of its own copies. The first coordinator
- * applies the other declarations, but only while all live brokers have the same copy, so that a stale one undoes nothing (ADR 154).
+ * applies the other declarations, but only while all live brokers have the same copy, so that a stale one undoes nothing (ADR 30).
  */
 import { Duties } from '../../storage/tasks/duties.ts'
 import type { Duty, DutyStatus } from '../../storage/tasks/duties.ts'

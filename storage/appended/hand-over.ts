@@ -1,5 +1,5 @@
 /**
- * The hand-over, which makes records of rows that other programs have appended (docs/internals/adr/0019-appended-rows-get-reserved-offsets.md):
+ * The hand-over, which makes records of rows that other programs have appended (docs/internals/adr/0008-other-writers.md):
  *
  *   reserve offsets in the lane, and write the rows anew with them → commit the new files in place of the old ones → settle
  *

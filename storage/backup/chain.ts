@@ -1,7 +1,7 @@
 /**
  * The chain of a backup target (the store that holds the backups): an empty object for each backup, whose key says when the backup expires
  * and which one it follows. With it, an expiry reads only the neighbours of the backups that it deletes
- * (docs/internals/adr/0070-backups-form-a-chain.md).
+ * (docs/internals/adr/0026-backups.md).
  */
 export const chainPrefix = 'chain/'
 

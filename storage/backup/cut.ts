@@ -1,6 +1,6 @@
 /**
  * Takes a consistent cut of a cluster by reading its store, in an order in which each effect is read before its cause
- * (docs/internals/adr/0057-a-backup-reads-the-store.md). Brokers take no part.
+ * (docs/internals/adr/0026-backups.md). Brokers take no part.
  */
 import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'

@@ -1,6 +1,6 @@
 /**
  * Finds the erasures that a backup lacks, and combines them into one order for each topic, which the brokers carry out before they serve
- * the topic (ADR 68). If that may leave an erased record, the restore is refused.
+ * the topic (ADR 27). If that may leave an erased record, the restore is refused.
  *
  * An *order* is the stored object that says what an erasure must remove, and its *receipt* records that it has ended. Topics that were
  * restored from one another are *relatives*. They form a *family*, which has the id of the original topic.

@@ -3,7 +3,7 @@
  * the journal.
  *
  * A store that locks keys can block the heartbeat for minutes while all other writes succeed. So a renewal that is late there also writes
- * a *spare heartbeat*, a copy under another key, which counts as a sign of life (ADR 210). It does so only while other
+ * a *spare heartbeat*, a copy under another key, which counts as a sign of life (ADR 20). It does so only while other
  * writes are quick, because a broker whose writes are all slow or often lost must be replaced.
  */
 import { isLive } from '../journal/cluster-state.ts'

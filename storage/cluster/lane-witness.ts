@@ -1,5 +1,5 @@
 /**
- * Tells a recovery how far the lane of a dead peer was durable according to its last heartbeat (ADR 112). That counts only if the peer has
+ * Tells a recovery how far the lane of a dead peer was durable according to its last heartbeat (ADR 14). That counts only if the peer has
  * run together with this process: otherwise the store may be a copy, in which the heartbeat is as outdated as the lane.
  */
 import { within } from '../tasks/timeout.ts'

@@ -1,6 +1,6 @@
 /**
  * Lifelines tell a broker that the process of a peer has ended. They are two idle connections with each peer, one opened by each side. The
- * operating system closes them when a process ends, and keeps them open while it is only busy or paused (ADR 80).
+ * operating system closes them when a process ends, and keeps them open while it is only busy or paused (ADR 14).
  */
 import { isLive } from '../journal/cluster-state.ts'
 import type { ClusterState, IncarnationRecord } from '../journal/cluster-state.ts'

@@ -1,5 +1,5 @@
 /**
- * Keeps a broker from joining a cluster in which an old release runs (ADR 219). The journal also names killed brokers as live, so only a
+ * Keeps a broker from joining a cluster in which an old release runs (ADR 30). The journal also names killed brokers as live, so only a
  * heartbeat proves that one runs. The others are found silent and fenced.
  */
 import { isLive } from '../journal/cluster-state.ts'

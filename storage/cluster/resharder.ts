@@ -1,5 +1,5 @@
 /**
- * Splits and joins the shards of this process: as the configs of their topics ask, and else by their traffic (ADR 65). A `ShardStep` is a
+ * Splits and joins the shards of this process: as the configs of their topics ask, and else by their traffic (ADR 13). A `ShardStep` is a
  * split, a join, or a *gather*, which moves a shard to its neighbour's leader to be joined there. The resharder makes store requests only
  * while a shard is busy, or may be joined, or differs from its config.
  */

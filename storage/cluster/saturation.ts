@@ -1,5 +1,5 @@
 /**
- * Finds the *capacity* of a broker: the traffic at which its threads or its line to the store were saturated (ADR 111). Traffic alone does not
+ * Finds the *capacity* of a broker: the traffic at which its threads or its line to the store were saturated (ADR 15). Traffic alone does not
  * show saturation, because it counts only the bytes that the broker achieves, and these as producers have compressed them.
  */
 import type { MemberContext } from './context.ts'

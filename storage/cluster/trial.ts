@@ -1,5 +1,5 @@
 /**
- * Tests with trial requests whether this broker can use the store better than a stuck peer (ADR 94). If the store is slow for all brokers,
+ * Tests with trial requests whether this broker can use the store better than a stuck peer (ADR 14). If the store is slow for all brokers,
  * the trials fail too, so no broker is replaced.
  */
 import type { Session } from '../journal/cluster-changes.ts'

@@ -1,6 +1,6 @@
 /**
  * Plans *bulk merges*, which rewrite the flushes of a busy topic only once: about a hundred files become large ones, each with the rows of
- * one partition or of a few neighbours (ADR 119). Pure policy. `merge-plan.ts` has the files that are too small for this.
+ * one partition or of a few neighbours (ADR 10). Pure policy. `merge-plan.ts` has the files that are too small for this.
  */
 import type { PartitionRows } from '../parquet/merge-shared.ts'
 import { borderBytes, rowBytes, rowGroupBytesDefault } from '../parquet/row-group-sizes.ts'

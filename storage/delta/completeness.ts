@@ -1,6 +1,6 @@
 /**
  * A table's metadata has a `Typing`, the state of its typed columns. Its flag `isComplete` tells readers that every value of every readable
- * message is in a column. This file computes the flag (ADR 77), and `metadata-changes.ts` decides whether a commit writes it.
+ * message is in a column. This file computes the flag (ADR 8), and `metadata-changes.ts` decides whether a commit writes it.
  */
 import { expectedGaps } from '../values/auto/marks.ts'
 import { decodePath } from './actions.ts'

@@ -1,6 +1,6 @@
 /**
  * The part of a snapshot that knows what other writers have left for Bayou to do: files whose rows may need offsets, and removals of files
- * that had been replaced already (docs/internals/adr/0019-appended-rows-get-reserved-offsets.md).
+ * that had been replaced already (docs/internals/adr/0008-other-writers.md).
  */
 import { isOwnDataFile } from '../paths.ts'
 import { eachInSteps } from '../tasks/time-slices.ts'

@@ -1,6 +1,6 @@
 /**
  * The state of a log at some version: the fold of its actions, tombstones included. Statistics and tags are nine tenths of a log, so for a
- * live file it keeps only where the add action is, and a checkpoint reads that a second time (ADR 125).
+ * live file it keeps only where the add action is, and a checkpoint reads that a second time (ADR 10).
  */
 import { decodePath, fileKey } from './actions.ts'
 import type { AddFile, Commit, Metadata, Protocol, RemoveFile, Txn } from './actions.ts'

@@ -1,5 +1,5 @@
 /**
- * Decides whether a commit has a `metaData` action, which fails the running appends of Spark and delta-rs (ADR 152). A flaw in a message is
+ * Decides whether a commit has a `metaData` action, which fails the running appends of Spark and delta-rs (ADR 8). A flaw in a message is
  * no reason for one. The properties that report such flaws are updated when the columns, or the way they are filled, change anyway.
  */
 import { expectedGaps, isGap } from '../values/auto/marks.ts'

@@ -1,6 +1,6 @@
 /**
  * The flaws of columns: their codes, their texts, and the table properties that store both. Only codes are compared, so a text can be
- * reworded (ADR 160).
+ * reworded (ADR 30).
  */
 import { crc32 } from 'node:zlib'
 import { jsonOrUndefined } from '../json/json-or-undefined.ts'

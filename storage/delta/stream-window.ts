@@ -1,5 +1,5 @@
 /**
- * Keeps the files and commits that a streaming reader needs after a pause (docs/internals/adr/0131-the-stream-window.md). Such a reader
+ * Keeps the files and commits that a streaming reader needs after a pause (docs/internals/adr/0010-data-files.md). Such a reader
  * opens the files that each commit has appended, even if they were merged since.
  *
  * Each commit is read when it is old enough for a vacuum. The files that it has removed are deleted then, unless a commit in the window has

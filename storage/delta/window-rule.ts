@@ -1,6 +1,6 @@
 /**
  * How long a table keeps removed files and old commits, as pure functions. All of them stay for a fixed time. Those that a streaming reader
- * needs stay for the *stream window*, within a budget (docs/internals/adr/0131-the-stream-window.md).
+ * needs stay for the *stream window*, within a budget (docs/internals/adr/0010-data-files.md).
  */
 import type { RetentionRule } from '../retention-rule.ts'
 import type { Metadata } from './actions.ts'

@@ -51,7 +51,7 @@ export interface EngineOptions {
   /** How often compacted topics are checked for dirty records; without it they are checked only after some commits. */
   readonly cleanerBackoffMs?: number
   /**
-   * Whether the partitions of new topics share data files (docs/internals/adr/0016-partitions-share-data-files.md). Default true; tests use false for
+   * Whether the partitions of new topics share data files (docs/internals/adr/0010-data-files.md). Default true; tests use false for
    * tables as earlier versions created them, which keep their layout.
    */
   readonly sharesFiles?: boolean

@@ -1,10 +1,10 @@
 /**
- * Lets the lane skip a segment whose key the store has locked (ADR 161). If a host of MinIO fails during a write, its lock on the key stays
+ * Lets the lane skip a segment whose key the store has locked (ADR 20). If a host of MinIO fails during a write, its lock on the key stays
  * for one to two minutes, and neither this broker nor a successor can use that number.
  *
  * A key counts as locked if three more writes of it get no answer, while writes of the same size to new keys succeed before and after each
  * of them. A write that is only slow holds the lock on its key too, so one that has not failed gets more time. The skip must come before a
- * peer fences this broker as stuck, because the fence needs the locked key (ADR 210).
+ * peer fences this broker as stuck, because the fence needs the locked key (ADR 20).
  */
 import type { Env } from '../env.ts'
 import { isLive, liveIncarnations, skipsOf } from '../journal/cluster-state.ts'

@@ -1,4 +1,4 @@
-/** Tracks which topics have rows derived from which others, transitively and across purges and restores (ADR 101). */
+/** Tracks which topics have rows derived from which others, transitively and across purges and restores (ADR 27). */
 import { isDerived } from '../journal/derivations.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import { storedTopic, storedTopics } from '../journal/soft-deleted-topics.ts'

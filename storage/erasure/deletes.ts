@@ -1,5 +1,5 @@
 /**
- * The rule for keys with a state: **an erasure makes no earlier record of a key its newest, unless the request says so** (ADR 151). A delete
+ * The rule for keys with a state: **an erasure makes no earlier record of a key its newest, unless the request says so** (ADR 27). A delete
  * is a tombstone or the delete event of a database. Copies of a topic have different histories, so the rule is applied to the table in which
  * the records are erased: at a request, in a derived topic, in a mirror, and after a restore.
  */

@@ -1,7 +1,7 @@
 /**
  * The stored documents of an erasure: its *order*, which says which records to erase, and at the end its *receipt*. Neither contains a key,
  * a value or the condition. Both are kept forever. *Fingerprints* are keyed hashes of the erased keys and records, by which a restore finds
- * them even if their offsets differ (ADR 68).
+ * them even if their offsets differ (ADR 27).
  */
 import { jsonFields } from '../journal/json-fields.ts'
 import type { JsonFields } from '../journal/json-fields.ts'

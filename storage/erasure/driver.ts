@@ -1,5 +1,5 @@
 /**
- * Runs on the coordinator and takes each erasure in the journal through its steps (ADR 59). It holds no state that a successor needs: the
+ * Runs on the coordinator and takes each erasure in the journal through its steps (ADR 27). It holds no state that a successor needs: the
  * journal records the current step, and each step can be repeated.
  */
 import { OUTDATED_MS, REPLACEABLE_MS } from '../delta/recent-commits.ts'

@@ -1,4 +1,4 @@
-/** Stores fingerprints (keyed hashes) of erased keys and records, so that a restore can find them even if their offsets differ (ADR 68). */
+/** Stores fingerprints (keyed hashes) of erased keys and records, so that a restore can find them even if their offsets differ (ADR 27). */
 import { appendedAppId } from '../delta/app-ids.ts'
 import type { TableState } from '../delta/table-state.ts'
 import type { Env } from '../env.ts'

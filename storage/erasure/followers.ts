@@ -1,4 +1,4 @@
-/** Tracks followers: links in other clusters that mirror topics of this cluster. Records which erasures each has repeated (ADR 71). */
+/** Tracks followers: links in other clusters that mirror topics of this cluster. Records which erasures each has repeated (ADR 28). */
 import { createHash } from 'node:crypto'
 import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'

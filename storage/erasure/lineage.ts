@@ -1,6 +1,6 @@
 /**
  * Records which topics were restored from which. Topics connected by restores are relatives, and an erasure also applies to the earlier
- * backups of all relatives of its topic (ADR 68).
+ * backups of all relatives of its topic (ADR 27).
  */
 import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'

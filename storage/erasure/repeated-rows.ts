@@ -1,6 +1,6 @@
 /**
- * Completes an erasure that a restore or a mirror repeats, for the history that this copy of the topic has (ADR 151). A restore also finds
- * records by their fingerprints, which are keyed hashes of keys and records (ADR 68).
+ * Completes an erasure that a restore or a mirror repeats, for the history that this copy of the topic has (ADR 27). A restore also finds
+ * records by their fingerprints, which are keyed hashes of keys and records (ADR 27).
  */
 import { decodePath } from '../delta/actions.ts'
 import { readCommits } from '../delta/load.ts'

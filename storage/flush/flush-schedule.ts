@@ -41,7 +41,7 @@ const LOAD_PAUSE_MS = 100
 const EARLY_MS = 250
 /** Topics that are flushed right after a pause, per second. If more wake up at once, they are spread over time. */
 const PROMPT_PER_SECOND = 8
-/** Flushes that only their rows make worthwhile, per second. More busy topics take turns, so that producers do not pay for them (ADR 171). */
+/** Flushes that only their rows make worthwhile, per second. More busy topics take turns, so that producers do not pay for them (ADR 10). */
 const FOR_ROWS_PER_SECOND = 4
 
 /** Spreads events evenly over time. Allows a burst of one second's worth, so that a few that come together need not wait for each other. */

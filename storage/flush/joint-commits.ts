@@ -1,5 +1,5 @@
 /**
- * Puts the flushes of all shards of a topic into one commit, so that the number of commits does not grow with the shards (ADR 65). Each
+ * Puts the flushes of all shards of a topic into one commit, so that the number of commits does not grow with the shards (ADR 13). Each
  * shard writes its own files, and sends its *part* to the first shard. The first shard asks the others to flush too, and commits the parts
  * that arrive in time.
  *

@@ -1,7 +1,7 @@
 /**
  * Writes the files of a large commit at a steady pace: one starts every `INTERVAL_MS`, and as many run at once as that takes. A store that
  * answers after 70 ms gets several at once. A store on the same machine that answers after 7 ms gets one at a time with pauses, because
- * requests of clients would have to wait behind the others (ADR 40).
+ * requests of clients would have to wait behind the others (ADR 3).
  */
 import type { Clock } from '../env.ts'
 import { Slots } from '../tasks/slots.ts'

@@ -1,6 +1,6 @@
 /**
  * Describes Delta tables as Iceberg tables over the same data files, when a reader asks
- * (docs/internals/adr/0039-iceberg-metadata-on-request.md). A *publication* is one numbered version of a table's Iceberg metadata in the
+ * (docs/internals/adr/0029-access.md). A *publication* is one numbered version of a table's Iceberg metadata in the
  * store.
  */
 import { columnFlawsIn } from '../delta/column-flaws.ts'

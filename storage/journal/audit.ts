@@ -1,6 +1,6 @@
 /**
  * Checks that a start could still read the journal that this process has in memory, and writes it again if it was deleted
- * (docs/internals/adr/0116-brokers-monitor-their-store.md).
+ * (docs/internals/adr/0019-store-monitor.md).
  */
 import type { Env } from '../env.ts'
 import { encodeChecked } from '../json/checked-json.ts'

@@ -1,4 +1,4 @@
-/** The definitions of derived topics (ADR 79). How far each has read its sources is stored not here, but in the offsets of its group. */
+/** The definitions of derived topics (ADR 24). How far each has read its sources is stored not here, but in the offsets of its group. */
 import { oldFailedRecord } from '../old-formats/sentences.ts'
 import type { TopicId } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'

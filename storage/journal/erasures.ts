@@ -1,5 +1,5 @@
 /**
- * The journal's record of running erasures (ADR 59). It holds the progress of each; what an erasure erases is in a separate object, its
+ * The journal's record of running erasures (ADR 27). It holds the progress of each; what an erasure erases is in a separate object, its
  * order.
  */
 import type { Incarnation, TopicId, Uuid } from '../types.ts'

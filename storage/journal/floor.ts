@@ -1,6 +1,6 @@
 /**
  * The floor of the journal: entries below it may have been deleted, and a late write may have put anything in their place
- * (docs/internals/adr/0043-the-journal-is-trimmed.md). The floor is raised before a deletion, and never falls. So a read or a write of an
+ * (docs/internals/adr/0013-leaders.md). The floor is raised before a deletion, and never falls. So a read or a write of an
  * entry is valid if the floor is not above that entry afterwards.
  */
 import type { Clock } from '../env.ts'

@@ -305,7 +305,7 @@ export class Journal {
 
   /**
    * Settles as `request` does, or earlier if entry `version` becomes known in another way and `resultOf` has a result for it. While a MinIO
-   * host hangs, a read of an entry takes 30 s, and the locks of its readers block the writers that have lost it (ADR 212).
+   * host hangs, a read of an entry takes 30 s, and the locks of its readers block the writers that have lost it (ADR 20).
    */
   async #unlessKnown<T>(version: LogVersion, request: Promise<T>, resultOf: (entry: JournalEntry) => T | undefined): Promise<T> {
     const { promise, resolve } = Promise.withResolvers<T>()

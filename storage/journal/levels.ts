@@ -1,4 +1,4 @@
-/** Which releases may run together, and the level of the journal that shuts out those that would misread what is stored (ADR 219). */
+/** Which releases may run together, and the level of the journal that shuts out those that would misread what is stored (ADR 30). */
 import { clusterLevel } from './cluster-changes.ts'
 import { liveIncarnations } from './cluster-state.ts'
 import type { ClusterState, IncarnationRecord } from './cluster-state.ts'

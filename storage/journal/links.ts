@@ -1,4 +1,4 @@
-/** Links to other clusters, and the topics that mirror theirs (ADR 62). A link has no secret: it names a file that each broker reads. */
+/** Links to other clusters, and the topics that mirror theirs (ADR 28). A link has no secret: it names a file that each broker reads. */
 import { oldMirrorCause } from '../old-formats/sentences.ts'
 import type { TopicId, Uuid } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'

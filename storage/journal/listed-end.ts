@@ -1,5 +1,5 @@
 /**
- * Finds the end of the journal without reading its next key (ADR 211). MinIO locks a key for each read, also a missing one, and a host that
+ * Finds the end of the journal without reading its next key (ADR 20). MinIO locks a key for each read, also a missing one, and a host that
  * fails leaves that lock behind for up to two minutes, in which nothing can be appended. A listing takes no lock.
  */
 import type { Clock } from '../env.ts'

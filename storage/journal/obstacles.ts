@@ -1,5 +1,5 @@
 /**
- * For each operation on a topic, the conditions of the topic that refuse it or make it wait (ADR 69). A metadata change checks them inside
+ * For each operation on a topic, the conditions of the topic that refuse it or make it wait (ADR 13). A metadata change checks them inside
  * its `journal.append`, and a request handler before it acts. The fold never checks them, because earlier releases must compute the same
  * state.
  */

@@ -1,5 +1,5 @@
 /**
- * Topics that were deleted and can still be undeleted (ADR 55). Clients do not see them. For the storage engine they are topics like any
+ * Topics that were deleted and can still be undeleted (ADR 11). Clients do not see them. For the storage engine they are topics like any
  * other: they have leaders and hops, and are flushed, moved and recovered.
  */
 import type { TopicId } from '../types.ts'

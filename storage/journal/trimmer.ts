@@ -1,5 +1,5 @@
 /**
- * Deletes old entries of the journal (docs/internals/adr/0043-the-journal-is-trimmed.md). Any number of brokers may do so at the same time.
+ * Deletes old entries of the journal (docs/internals/adr/0013-leaders.md). Any number of brokers may do so at the same time.
  * A trim first writes a *base*: a snapshot of the journal's state whose key names the *floor*, the version below which entries are deleted.
  */
 import { listPages } from '../objects/list-pages.ts'

@@ -1,4 +1,4 @@
-/** The JSON of messages is that of RFC 8259, plus the numbers `NaN`, `Infinity` and `-Infinity` that Python writes (ADR 149). */
+/** The JSON of messages is that of RFC 8259, plus the numbers `NaN`, `Infinity` and `-Infinity` that Python writes (ADR 21). */
 
 export const nonFiniteNames: readonly string[] = ['NaN', 'Infinity', '-Infinity']
 

@@ -7,13 +7,13 @@
  * intervals a little and stalls no producer.
  *
  * What a longer pause leaves of the budget is the *reserve*. It pays only for *awaited* writes, whose producer sends nothing more until it
- * has the answer. A process begins without a reserve, so that restarts add nothing to the bill (ADR 86).
+ * has the answer. A process begins without a reserve, so that restarts add nothing to the bill (ADR 12).
  */
 import type { LaneOptions } from './types.ts'
 
 /** Fraction of the debt that one write repays. */
 const REPAID_PART = 1 / 200
-/** The lane keeps this share of the budget, however much the other writes cost (ADR 167). */
+/** The lane keeps this share of the budget, however much the other writes cost (ADR 12). */
 export const laneShareMin = 1 / 2
 /** A larger debt is dropped: producers should not pay for hours after an overload. */
 const DEBT_MS_MAX = 600_000

@@ -1,5 +1,5 @@
 /**
- * A *skip* is a range of numbers that the owner of a lane has given up, because the store has locked one of their keys (ADR 161). The journal
+ * A *skip* is a range of numbers that the owner of a lane has given up, because the store has locked one of their keys (ADR 20). The journal
  * has the skips of each lane. Objects at these numbers may exist or appear, and never count.
  */
 import type { LogVersion } from '../types.ts'

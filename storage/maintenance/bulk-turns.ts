@@ -1,5 +1,5 @@
 /**
- * Schedules the bulk merges of tables, the earliest deadline first (ADR 140). At midnight all tables need one at once, so a table does
+ * Schedules the bulk merges of tables, the earliest deadline first (ADR 10). At midnight all tables need one at once, so a table does
  * not wait within its maintenance pass: it gets another pass when its turn has come.
  */
 export interface TurnTaker {

@@ -1,5 +1,5 @@
 /**
- * The proof that an object does not exist, for every reader that gives data up if it is missing (ADR 162). One read that finds nothing is
+ * The proof that an object does not exist, for every reader that gives data up if it is missing (ADR 18). One read that finds nothing is
  * no proof: a host of MinIO that reaches only half of the drives denies objects that it still lists.
  */
 import type { ObjectStore } from './object-store.ts'

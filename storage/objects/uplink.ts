@@ -1,6 +1,6 @@
 /**
  * Decides when the large writes of a broker begin, so that they fit into its `UploadWindow`, an adaptive limit on the bytes in flight to
- * the store (ADR 93). Small writes, such as fences and commits, never wait, and heartbeats and the journal do not pass through here.
+ * the store (ADR 12). Small writes, such as fences and commits, never wait, and heartbeats and the journal do not pass through here.
  * - Writes of the write-ahead log may fill the window, and writes of tables half of it.
  * - Each of the two may always have one write in flight. So they share a slow uplink evenly, and tables keep up.
  * - A maintenance write that does not fit waits until the uplink is idle, or until the others have written many times its size.

@@ -1,6 +1,6 @@
 /**
  * Limits the bytes in flight to the store. There is no limit until the store or the uplink is overloaded. Then the window is halved
- * repeatedly while the overload lasts, and each write that ends in time raises it a little (ADR 93).
+ * repeatedly while the overload lasts, and each write that ends in time raises it a little (ADR 12).
  */
 
 const BYTES_MIN = 256 * 1024

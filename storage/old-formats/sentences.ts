@@ -1,5 +1,5 @@
 /**
- * Reads the facts that releases up to 0.10.0 have stored only as English sentences (ADR 160). The texts here are stored formats: they stay
+ * Reads the facts that releases up to 0.10.0 have stored only as English sentences (ADR 30). The texts here are stored formats: they stay
  * as they are when a message is reworded.
  */
 

@@ -1,5 +1,5 @@
 /**
- * What a footer notes about each large row group, so that a merge can keep it without decoding it (ADR 209; docs/internals/FORMATS.md,
+ * What a footer notes about each large row group, so that a merge can keep it without decoding it (ADR 10; docs/internals/FORMATS.md,
  * "Notes on row groups").
  */
 import { crc32 } from 'node:zlib'

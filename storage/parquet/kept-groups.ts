@@ -1,5 +1,5 @@
 /**
- * Takes large row groups into a merged file without decoding them (ADR 209). The pages of a flush are compressed again, at the level of
+ * Takes large row groups into a merged file without decoding them (ADR 10). The pages of a flush are compressed again, at the level of
  * merges. Those of an earlier merge are copied.
  */
 import { readExactly } from './byte-source.ts'

@@ -1,6 +1,6 @@
 /**
  * Fetches rows of a large row group of another program in *cuts*: the pages of a span of rows, which are decoded together. So requests and
- * memory depend on the rows that are wanted, and not on the size of the row group (ADR 172).
+ * memory depend on the rows that are wanted, and not on the size of the row group (ADR 5).
  */
 import { Slots } from '../tasks/slots.ts'
 import { readExactly } from './byte-source.ts'

@@ -1,4 +1,4 @@
-/** Merges gigabytes of Bayou's own files in one pass. The new files leave in parts while they are written (ADR 119). */
+/** Merges gigabytes of Bayou's own files in one pass. The new files leave in parts while they are written (ADR 10). */
 import { partBytes } from '../limits.ts'
 import type { RangeReader } from './byte-source.ts'
 import { NotMergeableError } from './errors.ts'

@@ -1,6 +1,6 @@
 /**
  * Keeps the large footers that a thread has parsed for replays. A job decodes about one row group, so parsing the footer for each job would
- * take time that grows with the square of a file's row groups (ADR 218). A footer is found by its bytes, and so cannot be stale.
+ * take time that grows with the square of a file's row groups (ADR 3). A footer is found by its bytes, and so cannot be stale.
  */
 import { isOwnFooter, outlineFooter } from './format/footer.ts'
 import type { ParquetFooter } from './format/footer.ts'

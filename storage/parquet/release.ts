@@ -2,7 +2,7 @@
 
 /** Smaller buffers may lie in Node's pool, which is shared and cannot be released; they do not matter. */
 const releasedBytesMin = 256 * 1024
-/** From this size on, the allocator maps new pages for each buffer (ADR 40). */
+/** From this size on, the allocator maps new pages for each buffer (ADR 3). */
 export const mappedBytesMin = 4 * 1024 * 1024
 
 /**

@@ -1,7 +1,7 @@
 /**
  * The batches of one partition from their append until they are in the table and out of memory: accepted, durable (with a place in a lane),
  * flushed, evicted. They are stored in columns: a partition whose producers send one record at a time has thousands of batches that wait to
- * be flushed, and every full garbage collection would visit as many objects, which adds to the latency of requests (ADR 40).
+ * be flushed, and every full garbage collection would visit as many objects, which adds to the latency of requests (ADR 3).
  *
  * A batch is known by its number in the list, counted from 0 and never used again.
  */

@@ -1,6 +1,6 @@
 /**
  * The buffer of a client's request, freed as soon as no batch in it is needed. If it were left to the garbage collector, it would cause
- * most collections: the heap is small, and V8 would mark it again for every forty megabytes that are produced (ADR 9).
+ * most collections: the heap is small, and V8 would mark it again for every forty megabytes that are produced (ADR 3).
  *
  * Each holder releases it once. A holder that does not know when it is done never releases it; the garbage collector frees the buffer then,
  * when nothing refers to it any more. A view on a released buffer is empty.

@@ -23,7 +23,7 @@ const RESPONSES_AHEAD = 2
 const BURST_SHARE = 3 / 4
 /** A chunk smaller than this share of its span is copied, so that a slow client does not keep the whole span in memory. */
 const SHARE_MIN = 1 / 5
-/** Below the size from which the allocator maps fresh pages for a buffer (ADR 40). */
+/** Below the size from which the allocator maps fresh pages for a buffer (ADR 3). */
 const SPAN_BYTES_MAX = 4 * 1024 * 1024 - 4096
 /** Spans of several extents are kept small enough for the cache to hold at least this many. */
 const SPANS_MIN = 8

@@ -1,6 +1,6 @@
 /**
  * Reuses the buffers into which large row groups are copied for the Parquet workers. The allocator maps new pages for each such buffer, and
- * their faults cost several times as much as the copy (ADR 218).
+ * their faults cost several times as much as the copy (ADR 3).
  */
 import type { Clock, Timer } from '../env.ts'
 import { mappedBytesMin, release } from '../parquet/release.ts'

@@ -1,5 +1,5 @@
 /**
- * Searches the tables of topics by time (ADR 129). Clients ask for all partitions at once, so the partitions that wait for the same file
+ * Searches the tables of topics by time (ADR 5). Clients ask for all partitions at once, so the partitions that wait for the same file
  * share one job.
  */
 import { isLasting } from '../delta/locate-files.ts'

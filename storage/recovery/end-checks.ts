@@ -1,6 +1,6 @@
 /**
  * After a crash, the store may have lost the last segments of the lane, although their records are in a table. So a shard assigns no offset
- * before its logs were compared with its table (ADR 112). This file does that for the shards that the recovery has not compared: at once
+ * before its logs were compared with its table (ADR 14). This file does that for the shards that the recovery has not compared: at once
  * for a shard that gets a record, and in the background for all others.
  */
 import type { LedShard } from '../shard/led-shard.ts'

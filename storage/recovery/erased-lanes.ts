@@ -1,5 +1,5 @@
 /**
- * Clears this broker's lane for erasures (ADR 59). Segments are never rewritten, and hold batches of all topics. So everything that the
+ * Clears this broker's lane for erasures (ADR 27). Segments are never rewritten, and hold batches of all topics. So everything that the
  * lane held when the erasure's `lanes` step began is flushed and deleted: segments, and also checkpoints and transfers, because the
  * statistics in their commit copies contain record values.
  */

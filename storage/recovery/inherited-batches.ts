@@ -1,5 +1,5 @@
 /**
- * Reads batches from lanes, and reads ahead the unflushed ones that a take-over has inherited (ADR 88). Quiet topics leave thousands of small
+ * Reads batches from lanes, and reads ahead the unflushed ones that a take-over has inherited (ADR 14). Quiet topics leave thousands of small
  * segments, each with a batch of many of them. So a segment is read once for all its topics, and stays in the cache until they are flushed.
  *
  * It only saves requests: a batch that is not here, for whatever reason, is read from its lane, and only that read reports damage.

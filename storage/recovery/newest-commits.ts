@@ -1,4 +1,4 @@
-/** Compares the newest commits of a table with the recovered logs of its shard, if possible without loading the table (ADR 112, ADR 126). */
+/** Compares the newest commits of a table with the recovered logs of its shard, if possible without loading the table (ADR 14). */
 import { parseCommitInSlices } from '../delta/actions.ts'
 import type { Txn } from '../delta/actions.ts'
 import { appendedAppId, flushAppId } from '../delta/app-ids.ts'

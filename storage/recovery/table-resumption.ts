@@ -78,7 +78,7 @@ async function resume(
 
 /**
  * Returns the shards whose tables end after the offsets at which this process began to serve them. Without an end check, that happens only
- * if the clocks of brokers have misled the search in a large log (ADR 126).
+ * if the clocks of brokers have misled the search in a large log (ADR 14).
  */
 async function findBehind(shards: readonly LedShard[], recoveredEnds: LogEnds, { warn }: ShardServices): Promise<LedShard[]> {
   const behind: LedShard[] = []

@@ -4,7 +4,7 @@
  *   beyond a limit all producers wait. Batches count by their stored size, not by their weight in flush budgets, which is higher if they
  *   compress unusually well: by weight, a few megabytes could stop all producers.
  * - *Gathered* bytes: the large batches of each shard, up to the size of a worthwhile flush. They need no memory, because a flush can read
- *   them back, so they count towards the first limit only beyond an allowance of their own (ADR 128).
+ *   them back, so they count towards the first limit only beyond an allowance of their own (ADR 10).
  * - Batches that no flush can take, because their table cannot be written or a transaction is open for long. They do not count towards the
  *   first limit, so that other shards go on. But each of them is in every checkpoint of the lane, which all shards share. So beyond a
  *   limit, the shards that hold most of them take no more records.

@@ -1,5 +1,5 @@
 /**
- * Runs the work that a cluster needs once, while this process is its first coordinator (ADR 69). A duty is a step that is repeated. A term
+ * Runs the work that a cluster needs once, while this process is its first coordinator (ADR 13). A duty is a step that is repeated. A term
  * is one period in which this process is the first coordinator. The runner manages the terms, the pauses between steps and the back-off
  * after failures, and lists the duties that run, wait or fail.
  */

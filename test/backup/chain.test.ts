@@ -1,4 +1,4 @@
-/** Expiry deletes exactly the objects that no backup needs, and reads few backups for that (docs/internals/adr/0070-backups-form-a-chain.md). */
+/** Expiry deletes exactly the objects that no backup needs, and reads few backups for that (docs/internals/adr/0026-backups.md). */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { chainPrefix } from '../../storage/backup/chain.ts'

@@ -1,4 +1,4 @@
-/** Transactions that end between the reads of a cut, each at the moment at which it is hardest (docs/internals/adr/0057-a-backup-reads-the-store.md). */
+/** Transactions that end between the reads of a cut, each at the moment at which it is hardest (docs/internals/adr/0026-backups.md). */
 import assert from 'node:assert/strict'
 import { globSync, mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'

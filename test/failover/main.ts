@@ -145,7 +145,7 @@ async function spread(): Promise<void> {
   await progress()
 }
 
-/** With `low-cost`, the cluster is packed. On a busy machine, the applications can saturate its leader, which spreads it (ADR 111). */
+/** With `low-cost`, the cluster is packed. On a busy machine, the applications can saturate its leader, which spreads it (ADR 15). */
 async function packedUnlessSaturated(): Promise<void> {
   const wasSaturated = (): boolean => cluster.brokers.some(broker => broker.wasSaturated)
   await until('one broker coordinates', async () => wasSaturated() || (await cluster.coordinators()).length === 1)

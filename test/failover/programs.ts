@@ -32,7 +32,7 @@ const BROKEN = `Connection error|Closed connection|[Nn]ot connected|${UNANSWERED
 const SILENT = 'timed out|Timeout while acquiring lock|[Nn]ot connected'
 /** After a lost response kafkajs numbers concurrent calls anew, also those that were stored. A transaction is refused if it reuses numbers (docs/CLUSTERS.md). */
 const RENUMBERED = '^(idempotent|transactional) .*out of order sequence|^transactional .*in an invalid state'
-/** A consumer restarts if its front crashes in the moment before a heartbeat (ADR 95). */
+/** A consumer restarts if its front crashes in the moment before a heartbeat (ADR 16). */
 const HEARTBEAT_WAS_DUE = '^restarted .*No broker available'
 /** A front that is fenced refuses the requests that it holds. */
 const REFUSED = /not the correct coordinator|not the leader/

@@ -77,7 +77,7 @@ test('transactions go on when a single broker gets a second one', async t => {
 for (const [what, ofClient, ofProducer, todo] of [
   ['an idempotent producer', 5, 5, false],
   ['a producer without retries', 5, 0, false],
-  ['a client without retries', 0, 5, 'only a retry of the client tells a producer of the other brokers (ADR 168)'],
+  ['a client without retries', 0, 5, 'only a retry of the client tells a producer of the other brokers (ADR 16)'],
 ] as const) {
   // Later sends would overtake one that kafkajs repeats.
   test(`a healthy cluster refuses no send in the transactions of ${what}`, { todo }, async t => {

@@ -1,4 +1,4 @@
-/** The real librdkafka goes on with its transactions after it has lost all connections (ADR 98). */
+/** The real librdkafka goes on with its transactions after it has lost all connections (ADR 6). */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'

@@ -76,7 +76,7 @@ function kills(suffix: string, cores: number | null): Scene[] {
   const about = `kill -9 of a leader, with 48 topics and 15 groups${cores === null ? '' : `; the others have ${cores} cores each`}`
   const common = { about, clients: wide, isAlone: cores === null, play }
   const targets = pausesNear(`kill-spread${suffix}`)
-  // Starved, a packed cluster can miss these targets, which is why `balanced` does not pack (ADR 142).
+  // Starved, a packed cluster can miss these targets, which is why `balanced` does not pack (ADR 15).
   return [
     { ...common, ...spread, name: `kill-spread${suffix}`, targets: [] },
     { ...common, ...packed, name: `kill-packed${suffix}`, targets: cores === null ? targets : targets.slice(0, 1) },

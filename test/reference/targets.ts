@@ -13,7 +13,7 @@ function pauseOf({ figures }: Result, kinds = /./): number {
   return Math.max(...Object.entries(figures).map(([kind, { pauseSeconds }]) => (kinds.test(kind) ? pauseSeconds : 0)))
 }
 
-/** Any silent broker can hold or fail these (ADR 168). */
+/** Any silent broker can hold or fail these (ADR 16). */
 const HELD_BY_SILENCE = 'kafkajs transactional'
 
 function errorsOf({ figures }: Result, except?: string): number {

@@ -18,7 +18,7 @@ test('a quiet topic has few objects at any time, and hardly any once it gets no 
   await run.pass(3600)
   const { requests } = await run.usage()
   assert.ok(requests.reduce((sum, one) => sum + one.requests, 0) <= 2, 'a topic at rest costs one look for deletions of other programs')
-  // For streaming readers, appended files stay for a week and commits for two (ADR 131).
+  // For streaming readers, appended files stay for a week and commits for two (ADR 10).
   for (let day = 0; day < 15; day++) await run.pass(24 * 3600)
   const { length } = await run.objects('topics/')
   assert.ok(length < 20, `${length} objects are left`)

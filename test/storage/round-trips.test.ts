@@ -75,7 +75,7 @@ counted('a start and a stop with unflushed records in 100 topics', async ({ env,
   const start = await inRow(
     async () => (next = await TestBroker.start(env, slow, { flushIntervalMs: 600_000, options: { flushedKeptMs: 60_000 } })),
   )
-  // Each read or write of the journal is followed by a check that it was not trimmed (ADR 43).
+  // Each read or write of the journal is followed by a check that it was not trimmed (ADR 13).
   assert.ok(start <= 18, `${start} in a row`)
   const logs = topics.map(topic => next.log(topic))
   const stop = await inRow(() => next.engine.close(60_000))

@@ -1,4 +1,4 @@
-/** Whole brokers in virtual time skip locked segments (ADR 161) beside erasures, backups, transactions, links and derived topics. */
+/** Whole brokers in virtual time skip locked segments (ADR 20) beside erasures, backups, transactions, links and derived topics. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'

@@ -1,4 +1,4 @@
-/** Commits that wait for the store are limited by their memory, like Produce requests, and not by their number (ADR 135). */
+/** Commits that wait for the store are limited by their memory, like Produce requests, and not by their number (ADR 7). */
 import type { OffsetCommitRequest } from '../../../protocol/messages/08-offset-commit.ts'
 import { yieldThenRun } from '../../../storage/tasks/time-slices.ts'
 import type { RequestContext } from '../../server/handler.ts'

@@ -91,7 +91,7 @@ export interface Broker {
   readonly leaders: Leaders
   /** Returns whether the cluster's leaders are packed onto one home broker or spread over all brokers (`ClusterMember.packing`). */
   readonly packing: () => Packing
-  /** Returns whether this broker's threads or its line to the store were saturated recently (ADR 111). */
+  /** Returns whether this broker's threads or its line to the store were saturated recently (ADR 15). */
   readonly wasSaturated: () => boolean
   readonly zones: Zones
   readonly announcer: Announcer

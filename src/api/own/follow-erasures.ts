@@ -1,5 +1,5 @@
 // FollowErasures (1040), v0. Bayou's own.
-// A link of another cluster reports its mirrors and the erasures that it has repeated, and gets the offsets of those that it has not (ADR 71).
+// A link of another cluster reports its mirrors and the erasures that it has repeated, and gets the offsets of those that it has not (ADR 28).
 // Topics for which its user lacks READ are left out.
 import { isDeepStrictEqual } from 'node:util'
 import { KafkaError } from '../../../protocol/errors.ts'

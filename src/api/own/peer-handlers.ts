@@ -1,4 +1,4 @@
-/** The handlers of requests that only brokers can send (ADR 26). For clients their keys are unknown, and ApiVersions does not list them. */
+/** The handlers of requests that only brokers can send (ADR 29). For clients their keys are unknown, and ApiVersions does not list them. */
 import type { RequestOf, ResponseOf } from '../../../protocol/schema/api.ts'
 import type { ShardRequest } from '../../../storage/shard/shard-network.ts'
 import { RefreshLinkedOffsets, StoreLinkedOffsets, storeLinkedOffsets } from '../../link/group-calls.ts'

@@ -1,4 +1,4 @@
-/** Keeps a broker from acknowledging records that a life-cycle rule of its buckets would delete (ADR 116). */
+/** Keeps a broker from acknowledging records that a life-cycle rule of its buckets would delete (ADR 19). */
 import type { Env } from '../../../storage/env.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'

@@ -1,6 +1,6 @@
 /**
  * Repeats checks of the store while a broker runs, and keeps their findings for the log, the doctor, the console and the metrics
- * (docs/internals/adr/0116-brokers-monitor-their-store.md).
+ * (docs/internals/adr/0019-store-monitor.md).
  */
 import type { Clock } from '../../../storage/env.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'

@@ -1,4 +1,4 @@
-/** The leader's side of parcels (ADR 38): it reads byte ranges of parcels, and handles the frames in them that the front points to. */
+/** The leader's side of parcels (ADR 17): it reads byte ranges of parcels, and handles the frames in them that the front points to. */
 import { KafkaError } from '../../../protocol/errors.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema/api.ts'

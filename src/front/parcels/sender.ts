@@ -1,5 +1,5 @@
 /**
- * The front's side of parcels (ADR 38). It collects Produce requests for leaders in other zones, writes them as one object, and has each
+ * The front's side of parcels (ADR 17). It collects Produce requests for leaders in other zones, writes them as one object, and has each
  * leader read its range. Only then are the requests sent, in order: as pointers if the leader has the bytes, and otherwise whole. So a
  * request is sent once, whatever happens to its parcel.
  */

@@ -1,6 +1,6 @@
 /**
  * Which brokers lead something. kafkajs cannot leave a node that has gone silent, so its front should be a broker that it needs anyway,
- * and not a standby (ADR 113).
+ * and not a standby (ADR 16).
  */
 import { isInternalBundle } from '../../../storage/journal/internal-bundles.ts'
 import { topicOfShard } from '../../../storage/journal/shards.ts'

@@ -1,5 +1,5 @@
 /**
- * Takes a kafkajs consumer from one front to the next without a restart (ADR 95). It has one connection for its group and one for its fetches.
+ * Takes a kafkajs consumer from one front to the next without a restart (ADR 16). It has one connection for its group and one for its fetches.
  * Its heartbeats go to the address at which it has joined, until a refused Fetch makes it join again.
  */
 import { hash } from 'node:crypto'

@@ -1,5 +1,5 @@
 /**
- * Sends kafkajs to another front when the leaders have been packed or spread (ADR 113). By itself it would ask for metadata only after five
+ * Sends kafkajs to another front when the leaders have been packed or spread (ADR 16). By itself it would ask for metadata only after five
  * minutes. Only requests for other leaders are refused, as Kafka refuses them, so clients that are mistaken for kafkajs take no harm.
  */
 import type { ProduceRequest } from '../../../protocol/messages/00-produce.ts'

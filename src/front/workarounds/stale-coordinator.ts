@@ -3,7 +3,7 @@
  * broker that has left the cluster, and all brokers when it has lost all connections. It then waits without a time limit after
  * AddOffsetsToTxn, and looks for the coordinator only when one of its connections opens or closes (confluentinc/librdkafka#5511). So the
  * front closes a connection that falls silent after AddOffsetsToTxn, if the connection is new or the brokers have changed since its last
- * transaction (ADR 98).
+ * transaction (ADR 6).
  */
 import type { Timer } from '../../../storage/env.ts'
 import type { Broker } from '../../api/common/services.ts'

@@ -1,5 +1,5 @@
 /**
- * The members of a share group (KIP-932). Each member is assigned all partitions of its topics (ADR 23), so assignments are neither
+ * The members of a share group (KIP-932). Each member is assigned all partitions of its topics (ADR 7), so assignments are neither
  * reconciled nor stored. `src/share/` delivers the topics' records to the members.
  *
  * Source of the formats in which the group is stored: the message definitions ShareGroupMetadataValue and ShareGroupMemberMetadataValue of

@@ -1,6 +1,6 @@
 /**
  * The records of streams groups in `__consumer_offsets`. Target assignments are not stored: a restart computes them from what the members
- * hold (ADR 24).
+ * hold (ADR 7).
  *
  * Source: the message definitions StreamsGroup*Key and StreamsGroup*Value of Kafka's group coordinator.
  */

@@ -1,4 +1,4 @@
-/** Hands out read-only credentials for the files of one table, to callers who may read its topic (ADR 155). */
+/** Hands out read-only credentials for the files of one table, to callers who may read its topic (ADR 29). */
 import { Counter } from 'prom-client'
 import type { Registry } from 'prom-client'
 import type { Env } from '../../../storage/env.ts'

@@ -1,4 +1,4 @@
-/** Copies the registry of a link's source into the built-in one, by the rules of an import, but without the mode IMPORT (ADR 63). */
+/** Copies the registry of a link's source into the built-in one, by the rules of an import, but without the mode IMPORT (ADR 28). */
 import type { Env } from '../../../storage/env.ts'
 import { configChange, idsKeptFree, versionDeletion } from '../../../storage/schemas/decisions.ts'
 import { Refusal } from '../../../storage/schemas/refusal.ts'

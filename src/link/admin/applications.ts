@@ -1,6 +1,6 @@
 /**
  * Compares the applications of a link's source cluster with what the link copies. An application is a consumer group, a Kafka Streams
- * application or a Connect cluster, with the topics that have to migrate with it (ADR 71).
+ * application or a Connect cluster, with the topics that have to migrate with it (ADR 28).
  */
 import { isMirror } from '../../../storage/journal/links.ts'
 import type { LinkRecord } from '../../../storage/journal/links.ts'

@@ -1,5 +1,5 @@
 /**
- * Promotes mirrors to ordinary topics (ADR 62). Once no other producer writes to the source, there are three steps:
+ * Promotes mirrors to ordinary topics (ADR 28). Once no other producer writes to the source, there are three steps:
  * 1. A journal entry makes this cluster's producers wait.
  * 2. The leaders finish the requests that they have forwarded, and copy up to the end of the source.
  * 3. Another journal entry lets the producers write here.

@@ -1,4 +1,4 @@
-/** Repeats the erasures of another Bayou in its mirrors, at the same offsets and under the same ids (ADR 71). It runs on the first coordinator. */
+/** Repeats the erasures of another Bayou in its mirrors, at the same offsets and under the same ids (ADR 28). It runs on the first coordinator. */
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { DecodedResponseOf } from '../../../protocol/schema/api.ts'
 import { readReceipt, earlierChoices, writeOrder } from '../../../storage/erasure/documents.ts'

@@ -1,5 +1,5 @@
 /**
- * The schema registry of a link's source cluster, as links and the built-in registry see it (ADR 63). `src/http/registry/registry-copy.ts`
+ * The schema registry of a link's source cluster, as links and the built-in registry see it (ADR 28). `src/http/registry/registry-copy.ts`
  * copies it.
  */
 import { isMirror } from '../../../storage/journal/links.ts'

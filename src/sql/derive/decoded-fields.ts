@@ -1,6 +1,6 @@
 /**
  * A table keeps a record or message that contains itself, or that has no fields, as its bytes in a BINARY column. The expressions of a derived
- * topic get such a field *decoded*, with the SQL type JSON (ADR 206).
+ * topic get such a field *decoded*, with the SQL type JSON (ADR 24).
  */
 import { addColumns, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
 import { groupAt } from '../../../storage/values/documents/groups.ts'

@@ -1,5 +1,5 @@
 /**
- * The forms of queries that are proved for derived topics, and the warnings for all others (ADR 144). To add a construct, give it an oracle
+ * The forms of queries that are proved for derived topics, and the warnings for all others (ADR 24). To add a construct, give it an oracle
  * in `test/derive/forms/oracle.ts` and name it in docs/DERIVED.md; the tests fail until both have it.
  */
 import type { Unproved } from './plan.ts'

@@ -1,4 +1,4 @@
-/** Completes the columns of a source with the fields that a query names, which a table may lack because of the other fields (ADR 182). */
+/** Completes the columns of a source with the fields that a query names, which a table may lack because of the other fields (ADR 24). */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { groupKind, ownerOf } from '../../../storage/values/value-fields.ts'

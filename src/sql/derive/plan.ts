@@ -4,7 +4,7 @@ import { rowFieldsOf } from '../../topics/row-fields.ts'
 import type { RowShape } from '../../topics/row-fields.ts'
 import type { QuerySource } from './calls.ts'
 
-/** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 216). */
+/** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 24). */
 export const planFormat = 5
 
 /** Raise `compiler` with each change that gives a query another plan, so that stored queries are compiled again. Release 0.10.0 needs the others. */
@@ -32,7 +32,7 @@ export interface UsedField extends ValueField {
   readonly isDecoded?: boolean
 }
 
-/** A field whose text the statement reads (ADR 145). */
+/** A field whose text the statement reads (ADR 24). */
 export interface FieldText {
   readonly path: readonly string[]
   /** For a list, the text may be its elements joined by `elementSeparator`, or their number. Any other value then fails its record. */
@@ -48,7 +48,7 @@ export interface Unproved {
   readonly castsBytes?: true
 }
 
-/** A field that the query only passes on. Its text is copied (ADR 102). */
+/** A field that the query only passes on. Its text is copied (ADR 24). */
 export interface Copy extends FieldPath {
   /** An index into `Compiled.members`. If the plan has no members, the field is the whole value. */
   readonly member: number

@@ -1,6 +1,6 @@
 /**
  * Looks up the schemas of the records in one source topic of a derived topic. Each record is resolved against the schema that was
- * the newest when the query was set (ADR 213). A *step* is one run of the query over some records.
+ * the newest when the query was set (ADR 22). A *step* is one run of the query over some records.
  */
 import { newestOf, usualSubjectOf } from '../../../storage/flush/newest-schemas.ts'
 import type { Writer } from '../../../storage/flush/newest-schemas.ts'

@@ -1,5 +1,5 @@
 /**
- * Compiles a stored query again after an upgrade (ADR 216). The query and the types of its inputs are what defines a derived topic. The rest
+ * Compiles a stored query again after an upgrade (ADR 24). The query and the types of its inputs are what defines a derived topic. The rest
  * of its plan is a cache, which is replaced unless that would change the topic's results.
  */
 import { isDeepStrictEqual } from 'node:util'

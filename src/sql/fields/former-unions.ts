@@ -1,4 +1,4 @@
-/** What SQL and new derived topics do about the columns of an Avro union that has lost branches since some rows were written (ADR 213). */
+/** What SQL and new derived topics do about the columns of an Avro union that has lost branches since some rows were written (ADR 22). */
 import { setImmediate } from 'node:timers/promises'
 import { columnFlawsIn, isInOtherColumn } from '../../../storage/delta/column-flaws.ts'
 import { marksIn } from '../../../storage/delta/typing.ts'

@@ -128,7 +128,7 @@ function lastValueOf(column: Column, repeated: ReadonlySet<string>): string {
 
 /**
  * For a statement that applies JSON functions to `value`, finds messages that repeat one of its `names`. If these are not known, each name counts
- * whose words the statement has (ADR 204).
+ * whose words the statement has (ADR 23).
  */
 export async function parsedValueLacks(job: Job, view: TopicView, sql: string, names: readonly string[] | null): Promise<string[]> {
   const { topic, rows, filter } = view

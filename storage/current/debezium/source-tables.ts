@@ -1,6 +1,6 @@
 /**
  * The tables of a database whose changes share a topic: partitions, shards, or one table under several names. A row is a key in a table
- * (docs/internals/adr/0073-a-row-is-a-key-in-a-table-of-the-source.md). A `Moment` says when and where a change was made, in the topic and
+ * (docs/internals/adr/0025-current-state.md). A `Moment` says when and where a change was made, in the topic and
  * in the database's log. A *snapshot* here is Debezium's read of the existing rows of a table.
  */
 import { connectors } from './connectors.ts'

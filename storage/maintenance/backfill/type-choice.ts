@@ -1,5 +1,5 @@
 /**
- * Decides which columns of a table change to another type (ADR 76). It reads the *marks* of the table's files: notes in the Delta log that
+ * Decides which columns of a table change to another type (ADR 22). It reads the *marks* of the table's files: notes in the Delta log that
  * count the rows of each candidate type, or name the type that the schema of the newest message declares.
  */
 import { unpackStats } from '../../delta/column-stats.ts'

@@ -1,5 +1,5 @@
 /**
- * Finds out which file has made a job fail, with the check of `bayou doctor --verify` (ADR 217). The table's status names that file
+ * Finds out which file has made a job fail, with the check of `bayou doctor --verify` (ADR 5). The table's status names that file
  * until it is restored or has left the table.
  *
  * The rule for all jobs: a job passes over a file for which `damageOf` is set, asks that anew each time, and does not count itself complete.

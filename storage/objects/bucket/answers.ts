@@ -1,7 +1,7 @@
 /**
  * Tells the answers of a store from those of a proxy in front of it, such as the 404 of an ingress without a route, a redirect, or a
  * sign-in page with status 200, and from a success that the store has sent without doing anything. Such an answer says nothing about the
- * object, so it counts as an outage (ADR 163).
+ * object, so it counts as an outage (ADR 18).
  */
 import type { Clock } from '../../env.ts'
 import { SingleFlight } from '../../tasks/single-flight.ts'

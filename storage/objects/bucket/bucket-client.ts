@@ -1,4 +1,4 @@
-/** Sends the requests of one bucket with current credentials, and retries none (docs/internals/adr/0028-our-own-http-connections.md). */
+/** Sends the requests of one bucket with current credentials, and retries none (docs/internals/adr/0018-store-client.md). */
 import type { Env } from '../../env.ts'
 import { Addresses } from '../http/addresses.ts'
 import { extraAuthorities } from '../http/authorities.ts'

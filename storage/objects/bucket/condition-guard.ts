@@ -1,6 +1,6 @@
 /**
  * A test of conditional writes holds only for the bucket as it was tested: Ceph keeps the condition until versioning is turned on. So a
- * write whose answer shows another versioning counts only after a new test has passed (ADR 179).
+ * write whose answer shows another versioning counts only after a new test has passed (ADR 19).
  */
 import type { Clock } from '../../env.ts'
 import { SingleFlight } from '../../tasks/single-flight.ts'

@@ -1,4 +1,4 @@
-/** What a bucket with versioning needs beyond other stores (docs/internals/adr/0117-a-versioned-bucket-keeps-dead-keys.md). */
+/** What a bucket with versioning needs beyond other stores (docs/internals/adr/0019-store-monitor.md). */
 import { StoreError } from '../object-store.ts'
 import type { ObjectMeta, StoreOperation } from '../object-store.ts'
 import type { BucketEnv } from './bucket-client.ts'

@@ -1,4 +1,4 @@
-/** Chooses among the addresses of a server's name, such as the hosts of a distributed MinIO: those that have failed come last (ADR 109). */
+/** Chooses among the addresses of a server's name, such as the hosts of a distributed MinIO: those that have failed come last (ADR 18). */
 import dns from 'node:dns'
 import type { LookupFunction } from 'node:net'
 

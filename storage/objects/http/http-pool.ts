@@ -1,6 +1,6 @@
 /**
  * Persistent HTTP/1.1 connections to one origin, with one request at a time on each. Most requests are one vectored write, and the body of
- * a response is read into its final place (docs/internals/adr/0028-our-own-http-connections.md). Nothing is repeated or redirected.
+ * a response is read into its final place (docs/internals/adr/0018-store-client.md). Nothing is repeated or redirected.
  */
 import type { OnReadOpts, Socket } from 'node:net'
 import type { Clock, Timer } from '../../env.ts'

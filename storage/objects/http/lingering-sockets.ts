@@ -1,7 +1,7 @@
 /**
  * Keeps the sockets of deletions and large writes open for a while after their timeout, because MinIO cancels a request whose socket closes.
  * It stops asking a vanished host for data only when one of these requests has waited 10 s for that host. Until then, each read waits as
- * long, and times out (ADR 109). Other requests do not linger, since they would only compete for the lock on their key.
+ * long, and times out (ADR 18). Other requests do not linger, since they would only compete for the lock on their key.
  */
 import type { Socket } from 'node:net'
 import type { Clock } from '../../env.ts'

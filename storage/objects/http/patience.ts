@@ -1,7 +1,7 @@
 /**
  * Decides how long a request may make no progress before it times out. The buffers of sockets and proxies accept megabytes at once, and
  * nothing shows when they drain. So an upload gets extra time for the bytes that may be buffered, at a rate that follows the measured
- * upload speed (ADR 93).
+ * upload speed (ADR 12).
  */
 import { smallWriteBytes } from '../upload-window.ts'
 

@@ -1,5 +1,5 @@
 /**
- * Lets a slow read finish without delaying the repetition of a lost one (ADR 212). While a MinIO host hangs, every read of an existing
+ * Lets a slow read finish without delaying the repetition of a lost one (ADR 20). While a MinIO host hangs, every read of an existing
  * object takes 30 s, so a read that is only repeated after each timeout never succeeds.
  */
 import { HttpTimeoutError } from './http-pool.ts'

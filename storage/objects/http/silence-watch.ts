@@ -1,6 +1,6 @@
 /**
  * Finds connections that have died without a reset, because a gateway has forgotten them or their host has vanished, long before their
- * requests time out (ADR 109). Such connections die together. So a late request is only slow as long as another connection that would
+ * requests time out (ADR 18). Such connections die together. So a late request is only slow as long as another connection that would
  * have died with its own still receives bytes.
  */
 import type { Clock } from '../../env.ts'

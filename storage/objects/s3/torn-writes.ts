@@ -1,7 +1,7 @@
 /**
  * A distributed MinIO can leave an interrupted write on too few drives. Some of its hosts then find the object and others do not, so it is
  * not durable, although it takes its key. If the repetition of a failed conditional write finds its own bytes, it therefore writes them once
- * more. `If-Match` keeps that from replacing the object of another writer (ADR 109). The write then counts as created, which saves the
+ * more. `If-Match` keeps that from replacing the object of another writer (ADR 18). The write then counts as created, which saves the
  * caller a read: after the loss of a host, MinIO takes writes sooner than it answers reads.
  */
 import { getFips } from 'node:crypto'

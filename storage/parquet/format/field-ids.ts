@@ -1,7 +1,7 @@
 /**
  * Assigns the field ids of a topic's table, for its data files and its Iceberg schema. An id is derived from the names of the field and its
  * parents, so brokers need not agree on anything, and a file can be written before its columns are in the table
- * (docs/internals/adr/0048-statistics-and-field-ids.md).
+ * (docs/internals/adr/0005-our-own-pages.md).
  */
 import { crc32 } from 'node:zlib'
 import { bytesField, i32Field, numberField, patched, structField } from './thrift-compact.ts'

@@ -1,5 +1,5 @@
 /**
- * The checksum of a data file's footer (ADR 217). It lies between the last column chunk and the footer, where no reader looks and from where
+ * The checksum of a data file's footer (ADR 5). It lies between the last column chunk and the footer, where no reader looks and from where
  * no rewrite copies.
  */
 import { crc32 } from 'node:zlib'

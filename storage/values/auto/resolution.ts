@@ -4,7 +4,7 @@
  * that the reader lacks stay, because the bytes are printed from the columns. A type that the reader has only widened stays too: its values
  * go into the wider column (`wider-types.ts`).
  *
- * The reader can also be the schema of a derived topic's query (`Layout.queried`, ADR 213). No value is then invented or rounded: an unknown
+ * The reader can also be the schema of a derived topic's query (`Layout.queried`, ADR 22). No value is then invented or rounded: an unknown
  * symbol keeps its name, and a newer writer keeps its numbers, and gets no defaults for the fields that it has removed.
  *
  * Sources: Avro specification 1.12, "Schema Resolution" and "Aliases"; protobuf.dev, "Updating A Message Type".

@@ -1,5 +1,5 @@
 /**
- * Prints Avro or Protobuf values as JSON *documents* with the fields of their table, but with recursive parts decoded too (ADR 206). The
+ * Prints Avro or Protobuf values as JSON *documents* with the fields of their table, but with recursive parts decoded too (ADR 24). The
  * subclass of a format walks its records and lists. Scalars are read by the same parts that fill the columns of a table.
  */
 import { braceClose, braceOpen, comma, isText } from '../json/json-syntax.ts'

@@ -70,7 +70,7 @@ async function begin(one: Case, side: Side, label: string, file: string, count: 
   return async () => {
     leadersMax = Math.max(await served(), leadersMax)
     const trickle = async () => {
-      // A front cannot know when the first heartbeat of kafkajs is due, and keeps its fetches short until then (ADR 95).
+      // A front cannot know when the first heartbeat of kafkajs is due, and keeps its fetches short until then (ADR 16).
       const steady = one.library === 'kafkajs' ? Heartbeat : Fetch
       await eventually(`the first ${steady.name}`, () => exchanges.consumer.some(({ apiKey }) => apiKey === steady.key))
       return await run('producer')

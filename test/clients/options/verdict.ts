@@ -15,7 +15,7 @@ const WRITES = new Set([0, 8, 11, 14, 22, 24, 26, 68])
 const WRITE_MS_MAX = 500
 /** On a busy machine, a shorter wait cannot be told from a read. Java and librdkafka wait for 500 ms by default. */
 const WAIT_MS_MIN: Readonly<Record<Case['scene'], number>> = { end: 500, memory: 500, table: 1000 }
-/** A front ends the wait of a kafkajs consumer when its heartbeat is due (ADR 95). */
+/** A front ends the wait of a kafkajs consumer when its heartbeat is due (ADR 16). */
 const HEARTBEAT_MS = 3000
 /** Heartbeat, ConsumerGroupHeartbeat and OffsetCommit, which timers send. */
 const PERIODIC = new Set([12, 68, 8])

@@ -1,4 +1,4 @@
-/** A damaged data file is named, jobs go on with the other files, and they return to it once it is restored (ADR 217). */
+/** A damaged data file is named, jobs go on with the other files, and they return to it once it is restored (ADR 5). */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { outputsOf } from '../../../storage/delta/bulk-plan.ts'

@@ -1,5 +1,5 @@
 /**
- * A flipped bit in a data file is harmless or reported, and never gives another record (ADR 217). FLIPS=5000 runs more than the usual sample.
+ * A flipped bit in a data file is harmless or reported, and never gives another record (ADR 5). FLIPS=5000 runs more than the usual sample.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

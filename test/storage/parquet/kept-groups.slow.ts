@@ -1,4 +1,4 @@
-/** A merge that keeps row groups gives the same records and statistics as one that decodes them (ADR 209). */
+/** A merge that keeps row groups gives the same records and statistics as one that decodes them (ADR 10). */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'

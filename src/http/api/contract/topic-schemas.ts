@@ -1,4 +1,4 @@
-/** Finds the schemas that the consumers of a topic expect, for `bayou produce` and the console (ADR 150). */
+/** Finds the schemas that the consumers of a topic expect, for `bayou produce` and the console (ADR 22). */
 import { ApiError } from './api-error.ts'
 import type { Bytes } from './records.ts'
 import type { Api } from './routes.ts'

@@ -1,4 +1,4 @@
-/** Compares declarations with the cluster, and applies the differences. `bayou apply` and the first coordinator both do so (ADR 153). */
+/** Compares declarations with the cluster, and applies the differences. `bayou apply` and the first coordinator both do so (ADR 30). */
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { Refusal } from '../../../../storage/schemas/refusal.ts'
 import { TimeSlice } from '../../../../storage/tasks/time-slices.ts'

@@ -1,4 +1,4 @@
-/** Updates the type hints of a derived topic when its query changes (ADR 147). */
+/** Updates the type hints of a derived topic when its query changes (ADR 24). */
 import { decimalType, parsedDigits } from '../../../../storage/values/decimal-type.ts'
 import { hintItems } from '../../../../storage/values/json-forms/hints.ts'
 import { passesMessages } from '../../../sql/derive/plan.ts'

@@ -1,4 +1,4 @@
-/** A table gives its columns to the first fields with values, so those of a wide star would crowd out the ones that the query names (ADR 202). */
+/** A table gives its columns to the first fields with values, so those of a wide star would crowd out the ones that the query names (ADR 24). */
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { Config } from '../../../config/settings.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'

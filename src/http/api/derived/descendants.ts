@@ -1,4 +1,4 @@
-/** Checks a new query against the topics that are derived from its topic, which still read the fields of the former query (ADR 147). */
+/** Checks a new query against the topics that are derived from its topic, which still read the fields of the former query (ADR 24). */
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { JournalState } from '../../../../storage/journal/state.ts'
 import { columnName, groupKind } from '../../../../storage/values/value-fields.ts'

@@ -1,5 +1,5 @@
 /**
- * Remembers that a star has left out fields, for as long as the rows that lack them (ADR 183). The note is committed with the position in the
+ * Remembers that a star has left out fields, for as long as the rows that lack them (ADR 24). The note is committed with the position in the
  * source. It has no names, since these may be personal data: the status reads them from the records that it points to.
  */
 import { hash } from 'node:crypto'

@@ -1,4 +1,4 @@
-/** A derived topic and its table keep their rows as long as their sources do, unless the user chooses otherwise (ADR 148). */
+/** A derived topic and its table keep their rows as long as their sources do, unless the user chooses otherwise (ADR 24). */
 import type { Definition } from '../../../sql/derive/calls.ts'
 import type { DerivationSource } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'

@@ -1,6 +1,6 @@
 /**
  * Derives the shape of a derived topic from its definition: its partitions, its configs, and whether deletes reach it. `create`, `alter`
- * and the dry run show the shape (ADR 103).
+ * and the dry run show the shape (ADR 24).
  */
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'

@@ -1,4 +1,4 @@
-/** Finds a text in bytes: as they are, and as the console shows them if they are JSON (ADR 149). */
+/** Finds a text in bytes: as they are, and as the console shows them if they are JSON (ADR 21). */
 import { BACKSLASH, ESCAPE_BYTES, resolveEscapes } from './json-escapes.ts'
 import { asBuffer } from './record-json.ts'
 

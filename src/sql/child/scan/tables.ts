@@ -1,6 +1,6 @@
 /**
  * Runs SQL statements in the child process over *mounted* tables, which DuckDB sees as views, and has the broker fetch only the parts of
- * their files that each statement needs (ADR 47). The views are pointed at those parts within a transaction that is then rolled back.
+ * their files that each statement needs (ADR 23). The views are pointed at those parts within a transaction that is then rolled back.
  */
 import { mkdirSync } from 'node:fs'
 import type { DuckDBConnection } from '@duckdb/node-api'

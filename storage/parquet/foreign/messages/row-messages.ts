@@ -1,4 +1,4 @@
-/** Values and keys of appended rows as a serializer writes them with a schema (docs/internals/adr/0034-appended-rows-are-serialized-once.md). */
+/** Values and keys of appended rows as a serializer writes them with a schema (docs/internals/adr/0008-other-writers.md). */
 import type { Vector } from 'apache-arrow'
 import { checkValue } from '../../../values/layout/layout-reader.ts'
 import type { Layout } from '../../../values/layout/layout.ts'

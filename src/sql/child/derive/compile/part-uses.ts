@@ -1,5 +1,5 @@
 /**
- * Decides whether the expressions of a query get a recursive or empty part as bytes or as JSON (ADR 215). Parts are followed by name, so a
+ * Decides whether the expressions of a query get a recursive or empty part as bytes or as JSON (ADR 24). Parts are followed by name, so a
  * name has the same meaning in all subqueries. That can only make a part seem to have more uses than it has.
  */
 import { groupKind } from '../../../../../storage/values/value-fields.ts'

@@ -1,5 +1,5 @@
 /**
- * Finds the fields of a query in the newest JSON messages of a source, however many other fields these have (ADR 182). It cuts the messages
+ * Finds the fields of a query in the newest JSON messages of a source, however many other fields these have (ADR 24). It cuts the messages
  * down to what the query names, so that typing them again yields a column for each such field.
  */
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-/** Finds the JSON and text functions and the `unnest` calls in a query, and builds the syntax with which they read the producer's text (ADR 145). */
+/** Finds the JSON and text functions and the `unnest` calls in a query, and builds the syntax with which they read the producer's text (ADR 24). */
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import { lastValues } from '../../../calls.ts'
 import { elementSeparator, hiddenPrefix, textsName } from '../../../derive/plan.ts'

@@ -1,5 +1,5 @@
 /**
- * Builds the message values of a derived topic (ADR 102). Fields that the query only passes on are copied as text from the source's JSON
+ * Builds the message values of a derived topic (ADR 24). Fields that the query only passes on are copied as text from the source's JSON
  * document, or from the list element that the row stems from; for fields that it computes, the JSON comes from the SQL statement.
  */
 import { RangeCopier } from '../../../../../protocol/records/copy.ts'

@@ -1,5 +1,5 @@
 /**
- * Cuts a JSON document down to the fields that the expressions of a query use, so that no other field can affect their types (ADR 182). Of
+ * Cuts a JSON document down to the fields that the expressions of a query use, so that no other field can affect their types (ADR 24). Of
  * a repeated field it takes the last value, and it writes an empty value in the form that the field's type needs.
  */
 import { RangeCopier } from '../../../../../protocol/records/copy.ts'

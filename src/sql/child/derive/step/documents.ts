@@ -2,7 +2,7 @@
  * Provides, for each source record of a derived topic, the JSON document from which fields are copied: the text of a field that the query
  * only passes on is copied (`Copy`). A *step* is one evaluation of the query over some records.
  *
- * A plain JSON value is used as it is. Avro and Protobuf are printed from their bytes (ADR 206), and JSON with a schema from its columns.
+ * A plain JSON value is used as it is. Avro and Protobuf are printed from their bytes (ADR 24), and JSON with a schema from its columns.
  */
 import type { RecordCursor } from '../../../../../protocol/records/record.ts'
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'

@@ -1,5 +1,5 @@
 /**
- * Passes the producer's text of some fields to the statement of a derived topic, for JSON paths and for `unnest` (ADR 145). The texts of a
+ * Passes the producer's text of some fields to the statement of a derived topic, for JSON paths and for `unnest` (ADR 24). The texts of a
  * record are the value of one row in a Parquet file, which lies beside the file with its typed fields.
  */
 import { RangeCopier } from '../../../../../protocol/records/copy.ts'
