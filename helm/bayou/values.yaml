@@ -247,7 +247,7 @@ external:
   loadBalancerSourceRanges: []
 
 # Resources of the broker container. Memory must also cover SQL queries: each uses up to sql.memory.bytes (default: 512 MiB), and up to
-# sql.queries.max (default: 1) run at the same time.
+# sql.queries.max run at the same time (default: as many as fit into half of the memory limit, from 1 to 4, and one for each core).
 resources:
   requests:
     cpu: 500m

@@ -1,4 +1,4 @@
-/** Scales the default sizes of caches and buffers to the container's memory limit (ADR 3). */
+/** Scales the default sizes of caches and buffers to the container's memory limit (ADR 3), and the number of queries to the machine. */
 import type { LoadedConfig } from './load.ts'
 import { settingOf } from './settings.ts'
 
@@ -9,6 +9,8 @@ const USUAL_BYTES = 1024 * MiB
 const FIXED_BYTES = 352 * MiB
 const SCALE_MIN = 1 / 8
 const SQL_BYTES_MIN = 256 * MiB
+/** The most queries at a time by default. Each can also take 2 GiB of scratch space, whose size is not known. */
+const QUERIES_MAX = 4
 const SCALED = [
   'cache.bytes',
   'cold.cache.bytes',
@@ -48,4 +50,16 @@ export function withContainerDefaults(given: LoadedConfig, limitBytes: number | 
   const message = `the limits of memory come to ${Math.round(sum / MiB)} MiB, which is too much for ${container}`
   const warnings = isRaised && sum > limitBytes ? [...given.warnings, { message, settings }] : given.warnings
   return { ...given, config: Object.freeze(config), origins, warnings }
+}
+
+/** Unless `sql.queries.max` is set, allows a query for each core, as far as they fit into half of the memory. */
+export function withQueryDefault(given: LoadedConfig, room: { readonly bytes: number; readonly cores: number }): LoadedConfig {
+  const { config, origins } = given
+  const queries = Math.floor(Math.min(QUERIES_MAX, room.cores, room.bytes / 2 / config['sql.memory.bytes']))
+  if (origins['sql.queries.max'] !== 'default' || queries <= 1) return given
+  return {
+    ...given,
+    config: Object.freeze({ ...config, 'sql.queries.max': queries }),
+    origins: { ...origins, 'sql.queries.max': 'default on this machine' },
+  }
 }

@@ -9,7 +9,7 @@ export const sqlSettings = {
     1,
     0,
     64,
-    'Maximum number of concurrent SQL queries, each in its own single-threaded process. Up to 16 more are queued. 0 disables SQL.',
+    'Maximum number of concurrent SQL queries, each in its own single-threaded process. Unless it is set, the broker raises it to one for each core, at most 4, as far as their sql.memory.bytes fit into half of its memory. Up to 16 more are queued. 0 disables SQL.',
   ),
   'sql.timeout.ms': integer(
     30_000,

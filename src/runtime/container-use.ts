@@ -1,11 +1,17 @@
-/** The limit on the memory of the container, and its use. */
+/** The limits on the memory and CPU time of the container, and its use of memory. */
 import { readFileSync } from 'node:fs'
+import { availableParallelism, cpus, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
 
 /** Where cgroup v1 and v2 keep their memory figures. `entry` finds the cgroup's path in /proc/self/cgroup. */
 const VERSIONS = [
   { entry: /^\d+:memory:(.*)$/m, mount: 'memory', limit: 'memory.limit_in_bytes', fields: /^total_(?:rss|shmem) (\d+)$/gm },
   { entry: /^0::(.*)$/m, mount: '', limit: 'memory.max', fields: /^(?:anon|shmem|sock) (\d+)$/gm },
+] as const
+/** Where they keep the CPU quota and its period. */
+const CPU_VERSIONS = [
+  { entry: /^\d+:cpu(?:,cpuacct)?:(.*)$/m, mount: 'cpu', files: ['cpu.cfs_quota_us', 'cpu.cfs_period_us'] },
+  { entry: /^0::(.*)$/m, mount: '', files: ['cpu.max'] },
 ] as const
 
 /** Tells the brokers of `--processes` how many share the container. */
@@ -30,7 +36,36 @@ export function containerLimit(root = '/'): number | null {
 /** The share of this broker in the limit. */
 export function brokerLimit(): number | null {
   const bytes = containerLimit()
-  return bytes === null ? null : bytes / (Number(process.env[BROKERS_VARIABLE]) || 1)
+  return bytes === null ? null : bytes / brokerCount()
+}
+
+/**
+ * The share of this broker in the memory of the machine, and in the cores that its child processes can keep busy. A low priority leaves
+ * the broker its turn on a core, but not its part of a CPU quota: when that is used up, the kernel pauses the whole container.
+ */
+export function brokerRoom(): { readonly bytes: number; readonly cores: number } {
+  const quota = cpuQuota()
+  const spare = quota < cpus().length ? quota - brokerCount() : Infinity
+  return {
+    bytes: Math.min(totalmem(), containerLimit() ?? Infinity) / brokerCount(),
+    cores: Math.min(availableParallelism(), spare) / brokerCount(),
+  }
+}
+
+function brokerCount(): number {
+  return Number(process.env[BROKERS_VARIABLE]) || 1
+}
+
+/** The smallest CPU quota of this process's cgroup and its ancestors, in cores. Infinity if there is none. */
+export function cpuQuota(root = '/'): number {
+  const entries = textOf(join(root, 'proc/self/cgroup'))
+  const quotas = CPU_VERSIONS.flatMap(({ entry, mount, files }) =>
+    withAncestors(join('/', entry.exec(entries)?.[1] ?? '')).map(path => {
+      const [quota, period] = files.flatMap(file => textOf(join(root, 'sys/fs/cgroup', mount, path, file)).split(' '))
+      return Number(quota) / Number(period)
+    }),
+  )
+  return Math.min(...quotas.filter(cores => cores > 0))
 }
 
 /**

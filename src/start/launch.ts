@@ -13,7 +13,7 @@ import { SupersededError } from '../../storage/recovery/recovery.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { startBroker } from '../broker.ts'
 import type { BrokerParts, RunningBroker } from '../broker.ts'
-import { withContainerDefaults } from '../config/container-memory.ts'
+import { withContainerDefaults, withQueryDefault } from '../config/container-memory.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { formatAddress } from '../config/setting.ts'
 import type { Config, SettingName } from '../config/settings.ts'
@@ -27,7 +27,7 @@ import type { OwnFiles } from '../declarations/own-files.ts'
 import { withDeadPorts } from '../doctor/addresses.ts'
 import type { Logger } from '../logging/logging.ts'
 import { Metrics } from '../metrics/metrics.ts'
-import { brokerLimit } from '../runtime/container-use.ts'
+import { brokerLimit, brokerRoom } from '../runtime/container-use.ts'
 import { realEnv } from '../runtime/real-env.ts'
 import { FoundSilentError, NetworkHealedError } from '../wiring/open-member.ts'
 import { SegmentRefusedError } from '../wiring/open-storage.ts'
@@ -78,7 +78,7 @@ interface Started {
 
 /** Resolves when clients can connect. Logs a failure, and rejects with StartError. */
 export async function launch(read: LoadedConfig, host: Host): Promise<LaunchedBroker> {
-  const given = withContainerDefaults(read, brokerLimit())
+  const given = withQueryDefault(withContainerDefaults(read, brokerLimit()), brokerRoom())
   for (const { settings, message } of given.warnings) host.log.warn({ settings }, message)
   const { loaded: withDefaults, providers } = await withStoreDefaults(given, realEnv.variables)
   const loaded = { ...withDefaults, providers, files: ownFiles(withDefaults.config) }

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { containerLimit, containerUse } from '../../src/runtime/container-use.ts'
+import { containerLimit, containerUse, cpuQuota } from '../../src/runtime/container-use.ts'
 
 function rootWith(t, files) {
   const root = mkdtempSync(join(tmpdir(), 'bayou-cgroup-'))
@@ -70,4 +70,15 @@ test('--max-old-space-size sets the heap of the broker, and threads keep their o
   const env = { ...process.env, NODE_OPTIONS: '--max-old-space-size=2048' }
   const [main, thread] = execFileSync(process.execPath, ['-e', program], { env, encoding: 'utf8' }).split('\n').map(Number)
   assert.ok(main >= 2048 && thread < 512, `${main} and ${thread} MiB`)
+})
+
+test('the smallest CPU quota counts', t => {
+  const quotaIn = files => cpuQuota(rootWith(t, files))
+  const v1 = { 'proc/self/cgroup': '3:cpu,cpuacct:/docker/abc\n', 'sys/fs/cgroup/cpu/cpu.cfs_period_us': '100000\n' }
+  assert.equal(quotaIn({ ...v1, 'sys/fs/cgroup/cpu/cpu.cfs_quota_us': '150000\n' }), 1.5)
+  assert.equal(quotaIn({ ...v1, 'sys/fs/cgroup/cpu/cpu.cfs_quota_us': '-1\n' }), Infinity)
+  const v2 = { 'proc/self/cgroup': '0::/pod/broker\n', 'sys/fs/cgroup/pod/broker/cpu.max': 'max 100000\n' }
+  assert.equal(quotaIn(v2), Infinity)
+  assert.equal(quotaIn({ ...v2, 'sys/fs/cgroup/pod/cpu.max': '300000 100000\n' }), 3)
+  assert.equal(quotaIn({}), Infinity)
 })

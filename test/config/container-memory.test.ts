@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withContainerDefaults } from '../../src/config/container-memory.ts'
+import { withContainerDefaults, withQueryDefault } from '../../src/config/container-memory.ts'
 import { loadConfig } from '../../src/config/load.ts'
 
 const MiB = 1024 * 1024
@@ -25,4 +25,19 @@ test('settings that were given hold, with a warning if they do not fit', () => {
   assert.deepEqual(sizes(small), [400, 16, 256])
   assert.partialDeepStrictEqual(small.warnings, [{ settings: ['cache.bytes'] }])
   assert.deepEqual(within(2048 * MiB, flags).warnings, [])
+})
+
+test('by default, as many queries run at a time as the machine has room for', () => {
+  const queries = (cores, mebibytes, flags = {}) =>
+    withQueryDefault(within(mebibytes * MiB, flags), { cores, bytes: mebibytes * MiB }).config['sql.queries.max']
+  assert.deepEqual(
+    [256, 512, 1024, 2048, 2560, 4096, 65536].map(mebibytes => queries(8, mebibytes)),
+    [1, 1, 1, 2, 2, 4, 4],
+  )
+  assert.deepEqual(
+    [-0.5, 1, 2, 3.5].map(cores => queries(cores, 8192)),
+    [1, 1, 2, 3],
+  )
+  assert.equal(queries(8, 4096, { '--sql-memory-bytes': `${2048 * MiB}` }), 1)
+  for (const given of [0, 1, 9]) assert.equal(queries(8, 8192, { '--sql-queries-max': `${given}` }), given)
 })
