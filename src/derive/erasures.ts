@@ -3,43 +3,39 @@
  * computed from the first id, so any coordinator can repeat each step. An erasure has two objects in the store: its *order* says which
  * records to erase, and its *receipt* reports the outcome. The receipt names each descendant that is not proved clean (ADR 27).
  */
-import { hash } from 'node:crypto'
-import { atOnce } from '../../storage/tasks/at-once.ts'
 import { currentTableOf } from '../../storage/current/location.ts'
 import { lossesOf, lossStampOf } from '../../storage/current/losses.ts'
 import type { Loss } from '../../storage/current/losses.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
 import { readAncestry } from '../../storage/erasure/ancestry.ts'
 import type { Ancestry } from '../../storage/erasure/ancestry.ts'
-import { listReceipts, readOrder, readReceipt, writeFound, writeOrder } from '../../storage/erasure/documents.ts'
+import { followingId, missedBy } from '../../storage/erasure/derived-erasures.ts'
+import { readOrder, readReceipt, writeFound, writeOrder } from '../../storage/erasure/documents.ts'
 import type { DerivedErasure, ErasureName, ErasureOrder, NamedTopic } from '../../storage/erasure/documents.ts'
 import { beginning } from '../../storage/erasure/driver.ts'
 import type { Followed } from '../../storage/erasure/driver.ts'
 import { leaveFingerprints } from '../../storage/erasure/fingerprints.ts'
-import { CLOCKS_MS } from '../../storage/erasure/followers.ts'
 import { RUNS_MAX, flushAll } from '../../storage/erasure/selection.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { storedTopic } from '../../storage/journal/soft-deleted-topics.ts'
 import { obstacleTo } from '../../storage/journal/obstacles.ts'
-import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { countOf, runsOf, union } from '../../storage/parquet/positions.ts'
-import type { TopicId, Uuid } from '../../storage/types.ts'
+import type { TopicId } from '../../storage/types.ts'
 import type { BrokerParts } from '../http/api/broker/parts.ts'
 import { connectAs } from '../http/api/derived/progress.ts'
 import { isCompacted } from '../http/api/derived/rules.ts'
 import { gapsIn, laterGaps, namedIn, notesOf, unsearchedBy } from '../http/api/derived/unreached.ts'
 import { anonymous } from '../security/principal.ts'
-import { hasHadOtherKeys } from '../sql/derive/plan.ts'
+import { hasItsKeys } from '../sql/derive/plan.ts'
 import { SqlRunner } from '../sql/runner.ts'
 import { tableOf } from '../sql/tables.ts'
-import { erasedRows } from './erased-rows.ts'
-import type { ErasedRows, Wanted } from './erased-rows.ts'
+import { erasedRows } from '../sql/derive/erased-rows.ts'
+import type { ErasedRows, Wanted } from '../sql/derive/erased-rows.ts'
 import { StepWriter } from './step-writer.ts'
 
 type Parts = Pick<BrokerParts, 'broker' | 'dispatcher' | 'tables' | 'parquet'>
 
 const SEARCH_MS = 3_600_000
-const READS_AT_ONCE = 8
 const TOMBSTONES = 'that are tombstones or delete events, and hide older rows of their key'
 
 export class DerivedErasures {
@@ -216,31 +212,4 @@ export class DerivedErasures {
     // A compaction pass that is still running has not been recorded yet, so any compacted source counts.
     return isCompacted(source, broker.config) ? [...new Set([...losses, 'compaction' as const])] : losses
   }
-}
-
-/** Whether a topic's query has always kept the keys of its source. A computed key with the same bytes may stand for another person. */
-export function hasItsKeys({ derivation }: TopicRecord): boolean {
-  return derivation !== undefined && !hasHadOtherKeys(derivation)
-}
-
-/** Returns the earlier erasures in `sourceIds` that never reached `topic`, for example because it was soft-deleted at the time. */
-export async function missedBy(
-  store: ObjectStore,
-  topic: TopicRecord,
-  sourceIds: Iterable<TopicId>,
-  { lineage }: Ancestry,
-): Promise<ErasureOrder[]> {
-  const reached = new Set(await listReceipts(store, topic.id))
-  // Erasures from before the topic's creation are skipped, except for a restored topic, whose rows are older than the topic itself.
-  const sinceMs = lineage.familyOf(topic.id) === topic.id ? topic.createdMs - CLOCKS_MS : -Infinity
-  const missed: ErasureOrder[] = []
-  for (const topicId of sourceIds) {
-    const ids = (await listReceipts(store, topicId, sinceMs)).filter(id => !reached.has(followingId(id, topic, 0)))
-    await atOnce(READS_AT_ONCE, ids, async id => void missed.push(await readOrder(store, { topicId, id })))
-  }
-  return missed
-}
-
-function followingId(erasureId: Uuid, { id }: TopicRecord, round: number): Uuid {
-  return hash('sha256', `${erasureId} ${id} ${round}`, 'base64url').slice(0, 22)
 }

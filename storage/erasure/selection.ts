@@ -10,7 +10,14 @@ import type { Run } from '../parquet/positions.ts'
 import type { Offset } from '../types.ts'
 import { searchKeys } from './search.ts'
 import type { SearchDependencies } from './search.ts'
-import type { ErasureCalls } from './shard-erasures.ts'
+
+export interface ErasureFlush {
+  /**
+   * Flushes. Returns for each partition the high watermark at the time of the call, and the offset below which the table has all committed
+   * records.
+   */
+  flushForErasure(args: null): readonly (readonly [partition: number, end: Offset, flushed: Offset])[]
+}
 
 /** Most runs of consecutive records in one erasure. Limited because the object that lists them is parsed in one turn of the event loop. */
 export const RUNS_MAX = 200_000
@@ -21,7 +28,7 @@ const FLUSH_WAIT_MS = 75_000
  * Resolves when the table has all records that were acknowledged before the call, but for aborted ones. Returns the ends of the partitions at
  * the call. Throws ErasureRefusedError and StoreError.
  */
-export async function flushAll(shards: Shards<ErasureCalls>, partitions: number, clock: Clock, signal: AbortSignal): Promise<Offset[]> {
+export async function flushAll(shards: Shards<ErasureFlush>, partitions: number, clock: Clock, signal: AbortSignal): Promise<Offset[]> {
   const untilMs = clock.monotonic() + FLUSH_WAIT_MS
   const flush = async () => (await Promise.all(shards.ids.map(id => shards.call(id, 'flushForErasure', null)))).flat()
   let positions = await flush()

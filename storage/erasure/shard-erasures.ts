@@ -20,7 +20,7 @@ import { FileGoneError } from '../partition/fetch-ahead.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
 import { icebergFolders, isOwnDataFile, stagedNotePrefix } from '../paths.ts'
-import type { Offset, Uuid } from '../types.ts'
+import type { Uuid } from '../types.ts'
 import { deleteCurrentHistory, markCurrent } from './current-table.ts'
 import type { CurrentMaintainer } from './current-table.ts'
 import { readOrder, writeFound } from './documents.ts'
@@ -31,6 +31,7 @@ import type { Orphan } from './history.ts'
 import { searchRepeated } from './repeated-rows.ts'
 import { RowRemoval, markErased } from './rows.ts'
 import type { RemovalShard } from './rows.ts'
+import type { ErasureFlush } from './selection.ts'
 
 /** The first versions of the topic's table and of its current-state table that lack the erased rows. */
 export type Marks = Required<Pick<ErasureProgress, 'tableVersion' | 'currentVersion'>>
@@ -42,12 +43,7 @@ export interface KeptOrphans {
   readonly unreadableFiles: number
 }
 
-export interface ErasureCalls {
-  /**
-   * Flushes. Returns for each partition the high watermark at the time of the call, and the offset below which the table has all committed
-   * records.
-   */
-  flushForErasure(args: null): readonly (readonly [partition: number, end: Offset, flushed: Offset])[]
+export interface ErasureCalls extends ErasureFlush {
   /**
    * Sent to the first shard: removes a limited part of the rows. Returns `more` if work is left, `found` if the table had some of the rows,
    * and `clean` if it has none. The current-state table is erased once the topic's table is clean.

@@ -6,7 +6,7 @@
 import type { AppendedCalls } from '../appended/types.ts'
 import type { Remains } from '../delta/lost-log.ts'
 import type { LogPosition, ShardRemains } from '../delta/shard-remains.ts'
-import type { CurrentCalls } from '../current/accept.ts'
+import type { CurrentCalls } from './accept-flaws.ts'
 import type { ErasureCalls } from '../erasure/shard-erasures.ts'
 import type { JointCalls } from '../flush/joint-commits.ts'
 import type { ReadCalls } from '../flush/read-flushes.ts'

@@ -4,7 +4,7 @@ import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import type { Suggestion } from '../../http/api/contract/route.ts'
 import type { FailureKind } from './origin.ts'
-import type { Compiled, Outline, Plan, SourceShape } from './plan.ts'
+import type { Compiled, Outline, Plan, SourceShape, Surveyed } from './plan.ts'
 
 /** The column limit for values with schemas. It is high because a field whose type has changed needs a second column. */
 export const SCHEMA_COLUMNS_MAX = 20_000
@@ -17,13 +17,9 @@ export interface Seen {
 }
 
 /** What the newest JSON messages of a source have besides typed values. Paths have the producer's names. */
-export interface Survey {
+export interface Survey extends Surveyed {
   /** The fields that the query names, and that have had no value. */
   readonly blanks: readonly { readonly path: readonly string[]; readonly isList: boolean }[]
-  /** The fields that the query names, and that have objects or lists, but also scalars or a text column. */
-  readonly mixed: readonly (readonly string[])[]
-  /** The objects that the query takes whole, and whose members are too many for a struct. */
-  readonly maps: readonly (readonly string[])[]
   /** Whether a star stands for the members of an object that has too many to give each a type. */
   readonly isCut: boolean
   /** Empty unless the query has a star. */
@@ -35,8 +31,6 @@ export interface QuerySource extends Partial<Survey> {
   readonly paths: readonly (readonly string[])[]
   /** All typed columns of the source. */
   readonly fields: readonly ValueField[]
-  /** Set if `fields` are too few to tell whether the messages are Debezium's events. */
-  readonly hasEnvelopes?: boolean
   /** Whether its records are known to have keys. */
   readonly hasKeys?: boolean
   /** The names of the top-level columns in `fields` that whole messages do not get, for example because of the column limit. */

@@ -1,8 +1,8 @@
 /** The input types and the compiled query of a derived topic, as they are stored in the journal (docs/internals/FORMATS.md, "Derived topics"). */
+import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import { rowFieldsOf } from '../../topics/row-fields.ts'
 import type { RowShape } from '../../topics/row-fields.ts'
-import type { QuerySource } from './calls.ts'
 
 /** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 24). */
 export const planFormat = 5
@@ -97,13 +97,23 @@ export interface SourceShape {
   readonly filters?: readonly { readonly rejects: string; readonly paths: readonly (readonly string[])[] }[]
 }
 
+/** The part of a source's survey that a plan keeps. */
+export interface Surveyed {
+  /** The fields that the query names, and that have objects or lists, but also scalars or a text column. */
+  readonly mixed: readonly (readonly string[])[]
+  /** The objects that the query takes whole, and whose members are too many for a struct. */
+  readonly maps: readonly (readonly string[])[]
+  /** Set if the typed columns are too few to tell whether the messages are Debezium's events. */
+  readonly hasEnvelopes?: boolean
+}
+
 export interface SourcePlan extends SourceShape {
   /** The configs of the source that say how its values are read, as they were when the query was set. */
   readonly configs: Readonly<Record<string, string>>
   /** The schemas whose field names the query uses, the newest first. */
   readonly schemaIds: readonly number[]
   /** What its records have shown besides the types of their fields. Absent in plans of releases before 0.11.0. */
-  readonly surveyed?: Pick<QuerySource, 'maps' | 'mixed' | 'hasEnvelopes'> | undefined
+  readonly surveyed?: Partial<Surveyed> | undefined
 }
 
 export interface Compiled {
@@ -261,4 +271,9 @@ export function passesMessages(plan: Plan): boolean {
 export function hasHadOtherKeys(derivation: { readonly plan: string; readonly revision: number }): boolean {
   const { v, sets, hadOtherKeys } = planOf(derivation)
   return sets.key || hadOtherKeys === true || (v === 1 && derivation.revision > 0)
+}
+
+/** Whether a topic's query has always kept the keys of its source. A computed key with the same bytes may stand for another person. */
+export function hasItsKeys({ derivation }: Pick<TopicRecord, 'derivation'>): boolean {
+  return derivation !== undefined && !hasHadOtherKeys(derivation)
 }

@@ -17,10 +17,9 @@ import {
 import type { Column, NamedColumn } from './columns.ts'
 import type { ColumnPair } from './former-unions.ts'
 import { asOfRecord, reworded } from './rewordings.ts'
-import type { Rewording } from './rewordings.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
-import type { Findings, TopicView } from './topic-view.ts'
+import type { Findings, Rewording, TopicView } from './topic-view.ts'
 import { isMain, isNumeric, mayBeUnion, mentionsOf, pathIn, scalarTypeOf, takesText } from './whole-fields.ts'
 
 /**

@@ -6,20 +6,7 @@ import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { pathText, recordAlias } from './columns.ts'
 import type { Mention } from './table-use.ts'
-import type { TopicView } from './topic-view.ts'
-
-/** `start` and `end` are positions in the UTF-8 bytes of the statement. */
-interface Edit {
-  readonly start: number
-  readonly end: number
-  readonly text: string
-}
-
-/** One way to remove a lack. */
-export interface Rewording {
-  readonly label: string
-  readonly edits: readonly Edit[]
-}
+import type { Edit, Rewording, TopicView } from './topic-view.ts'
 
 /** On a topic without typed columns, a field gets its column only when a statement names it. */
 const FIELD_NOT_ADDED = /^Binder Error: .*"value_\w+"/

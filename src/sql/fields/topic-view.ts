@@ -16,7 +16,6 @@ import { parsedSchemaKey } from '../../../storage/values/auto/marks.ts'
 import type { Inspection, TableReference } from '../calls.ts'
 import type { Table } from '../tables.ts'
 import type { View } from '../view.ts'
-import type { Rewording } from './rewordings.ts'
 import type { TableUse } from './table-use.ts'
 
 export interface Formats {
@@ -58,6 +57,19 @@ export interface TopicView extends Formats {
   readonly filter: string
   /** The progress of the backfill. Null unless the values have the format `auto`. */
   readonly progress: TypingProgress | null
+}
+
+/** `start` and `end` are positions in the UTF-8 bytes of the statement. */
+export interface Edit {
+  readonly start: number
+  readonly end: number
+  readonly text: string
+}
+
+/** One way to remove a lack. */
+export interface Rewording {
+  readonly label: string
+  readonly edits: readonly Edit[]
 }
 
 /** What a check has found. Each text ends with its remedy. */

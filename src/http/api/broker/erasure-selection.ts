@@ -17,7 +17,7 @@ import { RUNS_MAX, findKeys, flushAll, tooManyError, unplacedError } from '../..
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { countOf, positionsOf, runsOf, union } from '../../../../storage/parquet/positions.ts'
 import type { Run } from '../../../../storage/parquet/positions.ts'
-import { hasItsKeys } from '../../../derive/erasures.ts'
+import { hasItsKeys } from '../../../sql/derive/plan.ts'
 import { storedOf } from '../../../sql/changes/apply.ts'
 import type { Stored } from '../../../sql/changes/apply.ts'
 import { SqlError } from '../../../sql/errors.ts'

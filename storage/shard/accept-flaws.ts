@@ -4,8 +4,8 @@ import { increment } from '../erasure/current-table.ts'
 import type { CurrentMaintainer } from '../erasure/current-table.ts'
 import type { Handlers } from '../flush/shard-calls.ts'
 import { StoreError } from '../objects/object-store.ts'
-import { storedFlawsOf, withFlaws } from './flaws.ts'
-import { appIds } from './table-format.ts'
+import { storedFlawsOf, withFlaws } from '../current/flaws.ts'
+import { appIds } from '../current/table-format.ts'
 
 export interface CurrentCalls {
   /** To the first shard: upserts the flushed records, and accepts the flaws that the table then has. Returns their texts. */
