@@ -13,6 +13,9 @@ const hints: Readonly<Record<string, string>> = {
   GROUP_ID_NOT_FOUND: 'Run bayou groups list to see the groups.',
 }
 
+/** These errors list several causes, or quote a line of a statement with a mark below the fault. */
+const withLines: ReadonlySet<string> = new Set(['INVALID_SQL', 'INCOMPLETE', 'ERASURE_REFUSED', 'BACKUP_FAILED'])
+
 /** Returns the exit code of `work`. An ApiError is printed; other errors are bugs, and are thrown. */
 export async function exitCodeOf(
   work: () => Promise<number | void>,
@@ -29,8 +32,7 @@ export async function exitCodeOf(
 }
 
 export function errorText({ message, code, hint = hints[code], suggestions }: ApiError, json: boolean): string {
-  // DuckDB quotes the line of the statement, with a mark below the fault.
-  const problem = code === 'INVALID_SQL' || code === 'INCOMPLETE' ? linesOf(`bayou: ${message}`) : [`bayou: ${message}`]
+  const problem = withLines.has(code) ? linesOf(`bayou: ${message}`) : [`bayou: ${message}`]
   const advice = [...suggestions.flatMap(({ label, sql }) => [`${label}:`, ...linesOf(`  ${sql}`)]), ...(hint === undefined ? [] : [hint])]
   const lines = json
     ? [JSON.stringify({ error: message, code, hint, ...(suggestions.length > 0 && { suggestions }) })]

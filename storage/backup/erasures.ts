@@ -11,7 +11,7 @@ import { lossStampOf } from '../current/losses.ts'
 import { stateOf } from '../delta/table-state.ts'
 import type { Env } from '../env.ts'
 import { Ancestry, encodeNote } from '../erasure/ancestry.ts'
-import { decodeOrder, decodeReceipt, writeOrder } from '../erasure/documents.ts'
+import { decodeOrder, decodeReceipt, fieldsOf, writeOrder } from '../erasure/documents.ts'
 import type { ErasureName, ErasureOrder, FingerprintSearch } from '../erasure/documents.ts'
 import { Lineage, decodeRestoreNote, least, writeRestoreNote } from '../erasure/lineage.ts'
 import type { RestoreNote } from '../erasure/lineage.ts'
@@ -20,6 +20,7 @@ import { storedTopic } from '../journal/soft-deleted-topics.ts'
 import { isMirror } from '../journal/links.ts'
 import { shardIdsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
+import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { countOf, intersection, positionsBetween, union } from '../parquet/positions.ts'
 import type { Positions } from '../parquet/positions.ts'
@@ -121,17 +122,18 @@ export async function findLaterErasures(
   }
   const isCurrent = erasuresFrom.some(({ clusterId }) => clusterId === backup.clusterId)
   const knownUntilMs = isCurrent ? null : (newest ?? backup).atMs
+  const gaps = [...known.gaps]
   if (knownUntilMs !== null) {
     const problem = restore.originalProblem ?? 'the original store was not read'
-    known.gaps.unshift(`erasures after ${new Date(knownUntilMs).toJSON()} are unknown, because ${problem}`)
+    gaps.unshift(`erasures after ${new Date(knownUntilMs).toJSON()} are unknown, because ${problem}`)
   }
-  if (known.gaps.length > 0 && !restore.allowsIncompleteErasures)
+  if (gaps.length > 0 && !restore.allowsIncompleteErasures)
     throw new BackupError(
-      `nothing was restored, because later erasures cannot be repeated exactly:\n${known.gaps.map(gap => `- ${gap}`).join('\n')}`,
+      `nothing was restored, because later erasures cannot be repeated exactly:\n${gaps.map(gap => `- ${gap}`).join('\n')}`,
       (isCurrent ? '' : 'If the original store has moved, name it with --erasures-from. ') +
         'To restore anyway, add --allow-incomplete-erasures, and then repeat these erasures yourself.',
     )
-  for (const gap of known.gaps) restore.warn(gap)
+  for (const gap of gaps) restore.warn(gap)
 
   const write: LaterErasures['write'] = async (store, clusterId, renamed = topic => topic) => {
     const atMs = Math.floor(env.clock.now())
@@ -167,8 +169,8 @@ export async function findLaterErasures(
 
 /** The objects below `erasuresPrefix` in the backup and in all other sources of a restore. */
 class KnownErasures {
-  /** What `repetitionOf` has found that cannot be repeated, as sentences. */
-  readonly gaps: string[] = []
+  /** What cannot be read or repeated, as sentences. */
+  readonly gaps = new Set<string>()
   readonly #restore: ErasureSources
   readonly #reader: BackupReader
   readonly #contents: Contents
@@ -202,8 +204,19 @@ class KnownErasures {
 
   async read(newest: Contents | undefined, state: JournalState, topics: readonly TopicRecord[]): Promise<void> {
     const { target, erasuresFrom } = this.#restore
-    for (const { store } of erasuresFrom)
-      for (const { key } of await listAll(store, erasuresPrefix)) this.#sources.set(key, () => provingAbsence(store).get(key))
+    for (const { store } of erasuresFrom) {
+      const asGap = (error: unknown): null => {
+        if (!(error instanceof StoreError)) throw error
+        this.gaps.add(`an erasure in ${store.url} may be missed: ${error.message}`)
+        return null
+      }
+      const read = async (key: string): Promise<Uint8Array | null> => {
+        const bytes = await provingAbsence(store).get(key)
+        if (bytes !== null) fieldsOf(bytes, key)
+        return bytes
+      }
+      for (const { key } of (await listAll(store, erasuresPrefix).catch(asGap)) ?? []) this.#sources.set(key, () => read(key).catch(asGap))
+    }
     // Copies in a backup take precedence: they have checksums, and are not deleted meanwhile.
     for (const copy of [...(newest?.objects ?? []), ...this.#contents.objects])
       if (copy.key.startsWith(erasuresPrefix)) this.#sources.set(copy.key, async () => Buffer.concat(await target.read(copy)))
@@ -276,7 +289,7 @@ class KnownErasures {
     for (const [loss, same] of Map.groupBy(lost, ([kind]) => kind)) {
       const ids = same.slice(0, IDS_NAMED_MAX).map(([, id]) => id)
       const more = same.length > ids.length ? ` and ${same.length - ids.length} more` : ''
-      this.gaps.push(
+      this.gaps.add(
         `${same.length === 1 ? 'the erasure' : 'each of the erasures'} ${ids.join(', ')}${more} of ${topic.name} is ${losses[loss]}`,
       )
     }

@@ -1,6 +1,6 @@
 /** A default restore repeats the erasures that came after its backup, or is refused before it writes. */
 import assert from 'node:assert/strict'
-import { existsSync, renameSync } from 'node:fs'
+import { existsSync, globSync, renameSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { bayou, fails, output } from '../cli/support.ts'
@@ -35,10 +35,15 @@ test('a restore reads the original store, and goes on without later erasures onl
   await broker.stop()
   const moved = join(others, 'moved')
   renameSync(store, moved)
-  await fails(restore('refused'), 1, /the original store cannot be read[^]*--erasures-from[^]*--allow-incomplete-erasures/)
+  await fails(restore('refused'), 1, /\n- erasures after .* the original store cannot be read[^]*--erasures-from[^]*--allow-incomplete-erasures/)
   assert.ok(!existsSync(join(others, 'refused', 'meta')))
   assert.doesNotMatch((await restore('refused', ` --erasures-from ${moved}`)).error, /are unknown/)
   const accepted = await restore('refused', ' --allow-incomplete-erasures')
   assert.equal(accepted.code, 0)
   assert.match(accepted.error, /erasures after .* are unknown/)
+
+  renameSync(moved, store)
+  for (const object of globSync(join(store, 'meta/erasures/*/*.json'))) truncateSync(object, 10)
+  await fails(restore('damaged'), 1, /an erasure in .* may be missed: .* is no JSON[^]*--allow-incomplete-erasures/)
+  assert.equal((await restore('damaged', ' --allow-incomplete-erasures')).code, 0)
 })
