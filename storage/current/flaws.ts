@@ -4,6 +4,7 @@ import type { Metadata } from '../delta/actions.ts'
 import { currentFlawsProperty, namesOf, withFlawsIn } from '../delta/flaws.ts'
 import type { TableFile } from '../delta/table-file.ts'
 import type { TableState } from '../delta/table-state.ts'
+import { withoutTypeSuffix } from '../values/value-fields.ts'
 import { TIMESTAMP } from './debezium/moments.ts'
 import { SourceTables, isRouted } from './debezium/source-tables.ts'
 import { hasAliases } from './key-ids.ts'
@@ -39,15 +40,15 @@ const EDITED =
 const MISREAD =
   'the current-state table was created before the topic contained database change events; delete its folder to build it from the topic'
 
+const SEVERAL_KEY_IDS =
+  'keys have had several schema ids, and a table that was begun before release 0.11.0 has a row for each; delete its folder to build it from the topic'
+
 const NO_COLUMNS = 'some rows have NULL in the columns of their messages, because the format is bytes; bayou.value.format=auto fills them'
 
 export const DOUBTFUL = 'was not checked for another key or renamed columns, because the schema registry does not answer'
 
 /** What is known of some rows of a current-state table. */
 export type RowFacts = Pick<FileFacts, 'flaws' | 'oldestMs' | 'tables' | 'empty'>
-
-/** The suffix of a column that has a field's values of one type, such as `_long`. */
-const TYPE_SUFFIX = /_(string|binary|boolean|integer|long|float|double|date|timestamp|decimal|struct|array|list|map)(_\w*)?$/
 
 /** Returns the flaws of a current-state table that no user has accepted. `parts` must cover all its rows. */
 export function tableFlawsOf(facts: Facts, parts: readonly RowFacts[]): Flaw[] {
@@ -56,7 +57,7 @@ export function tableFlawsOf(facts: Facts, parts: readonly RowFacts[]): Flaw[] {
 
 /** Whether a flaw concerns a column, or the field whose values of one type that column has. */
 export function concerns({ columns }: Flaw, column: string): boolean {
-  const names = [column, column.replace(TYPE_SUFFIX, '')].map(name => name.toLowerCase())
+  const names = [column, withoutTypeSuffix(column)].map(name => name.toLowerCase())
   return columns?.some(name => names.includes(name.toLowerCase())) ?? true
 }
 
@@ -133,6 +134,7 @@ function flawsOf(facts: Facts, parts: readonly RowFacts[]): Flaw[] {
     ),
     oldestMs < reinsertMs && ofRows(reinsertText(reinsertMs)),
     facts.isMisread === true && ofRows(MISREAD),
+    hasAliases(facts.comparedKeyIds) && ofRows(SEVERAL_KEY_IDS, Object.keys(facts.comparedKeyIds!).length),
     isRouted(facts) && (facts.mixesTables === true || oldest.has(0)) && ofRows(MIXED_TABLES),
     ...sourceFlawsOf(facts, oldest),
   ].filter(flaw => flaw !== false)
@@ -197,7 +199,7 @@ function formerFlaw(columns: readonly string[]): Flaw {
   const text =
     `some rows have the columns of a former type or an earlier format (${namesOf(columns)}), and NULL in those of the present one; ` +
     'resend these keys, or take a new snapshot'
-  const fields = columns.map(name => name.replace(TYPE_SUFFIX, ''))
+  const fields = columns.map(withoutTypeSuffix)
   return {
     text,
     causes: columns.map(name => `former ${name}`),

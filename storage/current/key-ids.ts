@@ -2,13 +2,13 @@
  * Lets one key with two schema ids be one row, in a topic without database changes. Such keys are compared as bytes, so an id is replaced by
  * the first one that was seen for the same kind of key. Binary keys can look as if they had an id, so only ids of the topic's key subject count.
  */
+import type { TableFile } from '../delta/table-file.ts'
 import { nameOf } from '../values/auto/readings.ts'
 import { refAt } from '../values/schema/schema-ids.ts'
 import { keyFormOf } from './source-schema.ts'
 import type { Layouts } from './source-schema.ts'
-
-/** For each id that keys have had, the id that stands for it. An entry never changes, because rows are stored under it. */
-export type KeyIds = Readonly<Record<number, number>>
+import { fileFactsOf } from './table-format.ts'
+import type { Facts, KeyIds } from './table-format.ts'
 
 export const KEY_IDS_MAX = 100
 const ID_END = 5
@@ -40,14 +40,23 @@ function withId(key: Uint8Array, id: number): Buffer {
   return copy
 }
 
-/** Adds the new ids in `seen` to `known`. Returns null if the registry does not answer. Rejects if `registry.byRef` does. */
-export async function followKeyIds(known: KeyIds, seen: readonly number[], subject: string, registry: Layouts): Promise<KeyIds | null> {
-  const news = seen.slice(0, KEY_IDS_MAX - Object.keys(known).length)
-  if (news.length === 0) return known
-  const all = [...new Set([...Object.values(known), ...news])]
+/** Returns the facts that the new ids in `seen` change, or null if the registry does not answer. Rejects if `registry.byRef` does. */
+export async function followKeyIds(
+  { facts, files }: { readonly facts: Facts; readonly files: readonly TableFile[] },
+  seen: readonly number[],
+  subject: string,
+  registry: Layouts,
+): Promise<Pick<Facts, 'keyIds' | 'comparedKeyIds'> | null> {
+  const known = facts.keyIds ?? facts.comparedKeyIds
+  // A stored key begins with its length.
+  const ofRows = known === undefined && seen.length > 0 ? files.map(file => idOfKey(Buffer.from(fileFactsOf(file)!.key, 'hex').subarray(1))) : []
+  const news = [...new Set([...ofRows, ...seen])].filter(id => id > 0).slice(0, KEY_IDS_MAX - Object.keys(known ?? {}).length)
+  if (news.length === 0) return {}
+  const all = [...new Set([...Object.values(known ?? {}), ...news])]
   const kinds = await Promise.all(all.map(id => kindOf(id, subject, registry)))
   if (kinds.includes(null)) return null
-  return { ...known, ...Object.fromEntries(news.map(id => [id, all[kinds.indexOf(kinds[all.indexOf(id)]!)]!])) }
+  const ids = { ...known, ...Object.fromEntries(news.map(id => [id, all[kinds.indexOf(kinds[all.indexOf(id)]!)]!])) }
+  return facts.keyIds === undefined ? { comparedKeyIds: ids } : { keyIds: ids }
 }
 
 /** Returns a text that is equal for schemas in which equal bytes are the same key. */

@@ -159,7 +159,7 @@ export class ChangeReader {
       this.signs.isDatabase ||= found !== undefined || hasSignOfDatabase(view, row)
       this.signs.keysHaveIds ||= key !== null && hasSchemaId(key, view, row)
       const id = key === null || facts.isDatabase || this.#keyIds.size === KEY_IDS_MAX ? -1 : idOfKey(key)
-      if (id > 0 && facts.keyIds !== undefined && !(id in facts.keyIds)) this.#keyIds.add(id)
+      if (id > 0 && (facts.keyIds ?? facts.comparedKeyIds)?.[id] === undefined) this.#keyIds.add(id)
       const event = facts.isDatabase ? found : undefined
       const moment = setMoment(newMoment(), view, { row, partition, offset }, event)
       const origin = offset < (this.#upserted.get(partition) ?? 0) && !hasPosition(this.#revived, partition, offset) ? 'again' : 'new'

@@ -10,7 +10,6 @@ import { revivedTables } from './debezium/source-tables.ts'
 import type { SourceFacts } from './debezium/source-tables.ts'
 import { notesKey } from '../paths.ts'
 import type { TopicId } from '../types.ts'
-import type { KeyIds } from './key-ids.ts'
 import type { SourceSchema } from './source-schema.ts'
 
 type Txns = ReadonlyMap<string, number>
@@ -43,6 +42,9 @@ export function notesKeyOf(location: string, txns: Txns): string | null {
   return number === undefined ? null : notesKey(location, number)
 }
 
+/** For each schema id that keys have had, the id that stands for it. An entry never changes, because rows are stored under it. */
+export type KeyIds = Readonly<Record<number, number>>
+
 /** What a current-state table knows of its topic, stored as JSON in a table property. It changes rarely. */
 export interface Facts extends SourceFacts, SourceSchema {
   /** Whether the records are the changes of a database. That decides what a key is, so it changes only while the table is empty. */
@@ -67,6 +69,8 @@ export interface Facts extends SourceFacts, SourceSchema {
   readonly accepted?: readonly number[] | undefined
   /** Absent if a release before 0.11.0 began the table, whose keys are then compared with their schema ids. */
   readonly keyIds?: KeyIds | undefined
+  /** The same for such a table, where it only shows that a key may have several rows. */
+  readonly comparedKeyIds?: KeyIds | undefined
   /** The table was built by a release whose compaction keeps a tombstone while another partition has an older row of its key. */
   readonly keepsTombstones?: boolean | undefined
   /** The topic's columns were backfilled when it no longer had the records from before this time. */

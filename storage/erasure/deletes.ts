@@ -4,7 +4,7 @@
  * the records are erased: at a request, in a derived topic, in a mirror, and after a restore.
  */
 import { envelopesOf } from '../current/envelopes.ts'
-import type { KeyIds } from '../current/key-ids.ts'
+import type { KeyIds } from '../current/table-format.ts'
 import type { TableState } from '../delta/table-state.ts'
 import { countOf, difference, runsOf, union } from '../parquet/positions.ts'
 import type { Positions } from '../parquet/positions.ts'

@@ -200,3 +200,8 @@ export function fieldName(column: string): string {
   const field = column.replace(/^value_/i, '')
   return field !== column && isReserved(field) ? field : column
 }
+
+/** Returns the field whose values of one type a column such as `amount_long` has. */
+export function withoutTypeSuffix(column: string): string {
+  return column.replace(/_(string|binary|boolean|integer|long|float|double|date|timestamp|decimal|struct|array|list|map)(_\w*)?$/, '')
+}

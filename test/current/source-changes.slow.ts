@@ -3,7 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32 } from 'node:zlib'
 import avsc from 'avsc'
+import { factsOf, withFacts } from '../../storage/current/table-format.ts'
+import { encodeCommit } from '../../storage/delta/actions.ts'
 import { shardIdsOf } from '../../storage/journal/shards.ts'
+import { deltaCommitKey } from '../../storage/paths.ts'
 import { alterTopic } from '../api/support.ts'
 import { withId } from '../schemas/messages.ts'
 import { RestClient } from '../schemas/support.ts'
@@ -214,14 +217,15 @@ test('a flaw refuses the statements that read it and the catalog, until it is ac
   await expectRefusal('alarm', /"m" took the place of/)
 })
 
-test("one key with two schema ids is one row, if both are of the topic's key subject", async () => {
-  const keyed = async (subject: string, doc: string, id: number, n: number | null) => {
-    const schema = JSON.stringify({ type: 'record', name: 'Key', fields: [{ name: 'id', type: 'int', doc }] })
-    return {
-      ...record(null, n === null ? null : { n }),
-      key: withId((await registry.register(`${subject}-key`, schema)).id, Buffer.of(2 * id)),
-    }
+async function keyed(subject: string, doc: string, id: number, n: number | null) {
+  const schema = JSON.stringify({ type: 'record', name: 'Key', fields: [{ name: 'id', type: 'int', doc }] })
+  return {
+    ...record(null, n === null ? null : { n }),
+    key: withId((await registry.register(`${subject}-key`, schema)).id, Buffer.of(2 * id)),
   }
+}
+
+test("one key with two schema ids is one row, if both are of the topic's key subject", async () => {
   for (const [name, configs] of Object.entries({ two_ids: kept, two_ids_unkept: unkept })) {
     await cluster.createTopic(name, leader!, 1, configs)
     await client.produce(name, 0, [await keyed(name, 'old', 1, 1), await keyed(name, 'old', 2, 2)])
@@ -232,6 +236,16 @@ test("one key with two schema ids is one row, if both are of the topic's key sub
   await expectRows('two_ids', 'n', [[3], [4]])
   const keys = [{ base64: (await keyed('two_ids', 'new', 1, 0)).key.toString('base64') }]
   assert.equal((await post<{ records: number }>('/topics/two_ids/erasures/preview', { keys })).records, 2)
+})
+
+test('a table that an earlier release began is refused once its keys have two schema ids', async () => {
+  await cluster.createTopic('old_ids', leader!, 1, kept)
+  await produceAndUpsert('old_ids', [await keyed('old_ids', 'old', 1, 1)])
+  const { metadata, version } = await upserted('old_ids')
+  const commit = encodeCommit({ adds: [], removes: [], metadata: withFacts(metadata, { ...factsOf(metadata)!, keyIds: undefined }) })
+  await cluster.store.putIfAbsent(deltaCommitKey('current/old_ids', version + 1), [commit])
+  await client.produce('old_ids', 0, [await keyed('old_ids', 'new', 1, 2)])
+  await expectRefusal('old_ids', /several schema ids.*delete its folder/)
 })
 
 test('an insert of a key that has a row shows a skipped truncate', async () => {

@@ -172,10 +172,9 @@ export async function readStep(stepParts: StepParts): Promise<ReadStep> {
         nowMs,
       },
     })
-  const knownIds = stored.facts.keyIds
-  const first = await readWith(knownIds)
-  const keyIds = knownIds && (await job.unlessEnded(followKeyIds(knownIds, first.seen.keyIds, `${metadata.name}-key`, layouts)))
-  const read = keyIds != null && keyIds !== knownIds && hasAliases(keyIds) ? await readWith(keyIds) : first
+  const first = await readWith(stored.facts.keyIds)
+  const keyFacts = await job.unlessEnded(followKeyIds(stored, first.seen.keyIds, `${metadata.name}-key`, layouts))
+  const read = hasAliases(keyFacts?.keyIds) ? await readWith(keyFacts!.keyIds) : first
   const all = unscaled.map((column): NextColumn => {
     const decimal = scalesDecimals && read.declared.length > 0 ? asDecimal(column.field.name, source.fields, read.declared) : null
     return decimal === null ? column : { ...column, field: { ...column.field, type: decimal.type }, value: decimal.value, isScaled: true }
@@ -185,7 +184,7 @@ export async function readStep(stepParts: StepParts): Promise<ReadStep> {
   const followed = {
     ...withNumbers(read.facts),
     ...schema,
-    keyIds: keyIds ?? knownIds,
+    ...keyFacts,
     renames: schema.renames?.filter(({ from }) => all.some(({ field }) => field.name === from)),
     drops: schema.drops?.filter(({ column }) => all.some(({ field }) => field.name === column)),
   }
@@ -203,7 +202,7 @@ export async function readStep(stepParts: StepParts): Promise<ReadStep> {
     facts,
     signs: { ...read.signs, keysHaveIds: read.signs.keysHaveIds || keysHaveIds },
     leftOut: [...read.leftOut, ...earlierNames.flatMap(([, names]) => names)],
-    isDoubtful: isDoubtful || keyIds === null,
+    isDoubtful: isDoubtful || keyFacts === null,
     columns,
     dropped,
     changesStored: changesStored(all) || all.some(({ field, from }) => from !== null && dropped.has(field.name)),
