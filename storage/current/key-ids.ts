@@ -49,7 +49,8 @@ export async function followKeyIds(
 ): Promise<Pick<Facts, 'keyIds' | 'comparedKeyIds'> | null> {
   const known = facts.keyIds ?? facts.comparedKeyIds
   // A stored key begins with its length.
-  const ofRows = known === undefined && seen.length > 0 ? files.map(file => idOfKey(Buffer.from(fileFactsOf(file)!.key, 'hex').subarray(1))) : []
+  const ofRows =
+    known === undefined && seen.length > 0 ? files.map(file => idOfKey(Buffer.from(fileFactsOf(file)!.key, 'hex').subarray(1))) : []
   const news = [...new Set([...ofRows, ...seen])].filter(id => id > 0).slice(0, KEY_IDS_MAX - Object.keys(known ?? {}).length)
   if (news.length === 0) return {}
   const all = [...new Set([...Object.values(known ?? {}), ...news])]

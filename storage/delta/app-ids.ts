@@ -58,6 +58,9 @@ export function mapsAppId(topicId: TopicId, partition: number, epoch: number): s
 /** `txn.appId` whose version is that of the last commit in which another program deleted or changed rows. */
 export const editedAppId = 'bayou/edited'
 
+/** The same for an update of rows that are stored as bytes, if a checkpoint hides it before their backfill. */
+export const bytesUpdatedAppId = 'bayou/updated'
+
 /** `txn.appId` whose version is that of the last commit that gave up lost files. */
 export const lostAppId = 'bayou/lost'
 

@@ -66,6 +66,8 @@ export class ForeignFiles {
   hasStaleRows = false
   /** Version of the last commit since the checkpoint that may have updated columns of rows that are stored as bytes; -1 if there is none. */
   bytesUpdatedAt = -1
+  /** The keys of the files that have the rows of such commits, until a backfill replaces them. */
+  readonly updated = new Set<string>()
   /** The last appended files that left the table. They return if the rewrite that took them is undone. */
   readonly #left = new Map<string, FileOrigin>()
   /** Appends whose rows claim offsets. */

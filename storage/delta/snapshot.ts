@@ -16,7 +16,7 @@ import { decodePath, detailBytesOf, fileKey, isAbsolutePath } from './actions.ts
 import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import { isOwnDataFile } from '../paths.ts'
-import { parseMarks } from '../values/auto/marks.ts'
+import { parseMarks, typingKey, unmarkedMark } from '../values/auto/marks.ts'
 import { isLackMark } from '../values/lack-marks.ts'
 import { expansionOf, mergedBytesMax, weightOf } from './file-weight.ts'
 import { ForeignFiles, changesRows, copiesRows, isEdit, isOwnCommit, originOf } from './foreign-files.ts'
@@ -246,11 +246,12 @@ export class Snapshot implements SnapshotView {
     let hasStaleRows = false
     if (isStale !== null) yield* eachInSteps(removes, remove => (hasStaleRows ||= isStale(this.liveFile(remove))))
     // A backfill finds the updates of rows that are stored as bytes (`updated-rows.ts`).
-    const mayUpdate = isStale !== null && isEdit(commit) && commit.commitInfo?.operation !== 'DELETE' && copiesRows(commit)
+    const mayUpdate = isEdit(commit) && commit.commitInfo?.operation !== 'DELETE' && copiesRows(commit)
     yield* eachInSteps(mayUpdate ? removes : [], remove => {
       if (this.liveFile(remove)?.hasOnlyColumns === false) this.foreign.bytesUpdatedAt = version
     })
-    hasStaleRows ||= this.foreign.bytesUpdatedAt === version
+    yield* this.#followUpdates(version, commit)
+    hasStaleRows ||= isStale !== null && this.foreign.bytesUpdatedAt === version
     this.foreign.hasStaleRows ||= hasStaleRows
     yield* eachInSteps(hasStaleRows || commit.adds.length === 0 ? [] : removes, remove => {
       for (const mark of parseMarks(this.liveFile(remove)?.marks)) if (isLackMark(mark)) this.foreign.inheritedLacks.add(mark)
@@ -417,7 +418,7 @@ export class Snapshot implements SnapshotView {
     this.#repeating = this.#repeating.filter(({ keys }) => keys.every(isLive))
     const commits = this.#repeating.map(({ keys, ...commit }) => ({ ...commit, added: keys.map(key => this.#files.get(key)!) }))
     // A writer may also name files that were gone when it began, and then has not copied their rows.
-    return commits.filter(({ hides, added, replaced }) => hides || rowsIn(added) > rowsIn(replaced.map(({ file }) => file)))
+    return commits.filter(commit => commit.hides || rowsRepeatedBy(commit) > 0)
   }
 
   provideRepeating(version: number, adds: readonly AddFile[], replaced: readonly AddFile[]): void {
@@ -429,6 +430,18 @@ export class Snapshot implements SnapshotView {
 
   forgetRepeating(version: number): void {
     this.#repeating = this.#repeating.filter(commit => commit.version !== version)
+  }
+
+  *#followUpdates(version: number, commit: Commit): Steps {
+    const { updated, bytesUpdatedAt } = this.foreign
+    let hasUpdates = bytesUpdatedAt === version
+    yield* eachInSteps(
+      updated.size === 0 ? [] : commit.removes,
+      ({ path }) => (hasUpdates = updated.delete(decodePath(path)) || hasUpdates),
+    )
+    yield* eachInSteps(hasUpdates ? commit.adds : [], ({ path, tags }) => {
+      if (!isOwnCommit(commit) || parseMarks(tags?.[typingKey] ?? undefined).includes(unmarkedMark)) updated.add(decodePath(path))
+    })
   }
 
   /** To be called before the commit is applied. */
@@ -455,8 +468,7 @@ export class Snapshot implements SnapshotView {
     const spoilt = this.repeating().filter(({ added }) => added.some(isRemoved) && (isCopying || !added.every(isRemoved)))
     if (spoilt.some(({ hides }) => hides) || (isCopying && removed.values().some(key => this.foreign.claimsOffsets(key))))
       this.foreign.noteDamage({ kind: 'claimed', version })
-    if (spoilt.some(({ added, replaced }) => rowsIn(added) > rowsIn(replaced.map(({ file }) => file))))
-      this.foreign.noteDamage({ kind: 'repeated', version })
+    if (spoilt.some(commit => rowsRepeatedBy(commit) > 0)) this.foreign.noteDamage({ kind: 'repeated', version })
   }
 
   /** Sets the offsets of a file without statistics, as found in its content. Ignored if the file is gone. */
@@ -681,4 +693,9 @@ function partitionNumber(value: string | null): number | null {
 /** Number of rows in the files; NaN if the count of any file is unknown. */
 export function rowsIn(files: readonly TableFile[]): number {
   return files.reduce((sum, { records }) => sum + (records ?? Number.NaN), 0)
+}
+
+/** The rows that a commit has added beyond those that it replaced. It has not copied those that a deletion vector hid. */
+export function rowsRepeatedBy({ added, replaced }: RepeatingCommit): number {
+  return replaced.reduce((rows, { file }) => rows - rowsIn([file]) + (file.deletionVector?.cardinality ?? 0), rowsIn(added))
 }

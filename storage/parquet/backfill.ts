@@ -24,6 +24,7 @@ import { StoredRecord } from './stored-record.ts'
 import { TopicFileWriter } from './topic-file-writer.ts'
 import type { FileLayout, WrittenFile } from './topic-file-writer.ts'
 import { UpdatedRows, mayHaveUpdates } from './updated-rows.ts'
+import type { Edits } from './updated-rows.ts'
 
 /** A row of a file. `partition` is an index into `BackfillOptions.partitions`. */
 export interface RowPlace {
@@ -43,8 +44,8 @@ export interface BackfillOptions {
    * attempt.
    */
   readonly carried: readonly ColumnPath[]
-  /** Set if another program has ever updated or deleted rows of the table. `nullsCount`: a NULL in place of a field is an update. */
-  readonly edits?: { readonly nullsCount: boolean } | undefined
+  /** Set if another program has ever updated or deleted rows of the table. */
+  readonly edits?: Edits | undefined
 }
 
 export interface BackfilledFile extends WrittenFile {
@@ -77,7 +78,7 @@ export async function backfill(
   })
   writer.codecs.addFile(file.footer)
   const record = new StoredRecord()
-  const updates = layout.edits !== undefined && mayHaveUpdates(file.footer) ? new UpdatedRows(options, layout.edits.nullsCount) : null
+  const updates = layout.edits !== undefined && mayHaveUpdates(file.footer) ? new UpdatedRows(options, layout.edits) : null
   const groupCache = new RowGroupCache()
   const rest: { next: RowPlace | null } = { next: null }
   let rederivedRows = 0

@@ -12,7 +12,7 @@ import { firstEntry } from '../values/repeats.ts'
 import { leavesByPath } from '../values/typed-columns.ts'
 import { ValueEncoder } from '../values/value-encoder.ts'
 import type { ValueOptions } from '../values/value-encoder.ts'
-import { isInKeyStruct, isInSchemaStruct, pathName } from '../values/value-fields.ts'
+import { isInKeyStruct, isInSchemaStruct, pathName, withoutTypeSuffix } from '../values/value-fields.ts'
 import { marksOf } from './file-marks.ts'
 import { isOwnFooter } from './format/footer.ts'
 import type { ParquetFooter } from './format/footer.ts'
@@ -25,17 +25,25 @@ export function mayHaveUpdates(footer: ParquetFooter): boolean {
   return !isOwnFooter(footer) || marksOf(footer).includes(unmarkedMark)
 }
 
+/** Columns also differ from their message if a schema or a release has changed since they were filled. These say what counts as an update. */
+export interface Edits {
+  /** Whether the file comes from an update. A checkpoint may have hidden that, so JSON, which has no defaults, is compared anyway. */
+  readonly isUpdated: boolean
+  /** The messages in which a NULL in place of a field is an update. */
+  readonly nulls: 'none' | 'json' | 'all'
+}
+
 /** The encoder's budget of work is that of one file, so it is replaced from time to time. */
 const ROWS_PER_ENCODER = 1000
 
 export class UpdatedRows {
   readonly #options: ValueOptions
-  readonly #nullsCount: boolean
+  readonly #edits: Edits
   #encoder: ValueEncoder | null = null
   #rows = 0
 
-  constructor(options: ValueOptions, nullsCount: boolean) {
-    this.#nullsCount = nullsCount
+  constructor(options: ValueOptions, edits: Edits) {
+    this.#edits = edits
     this.#options = { ...options, isBackfill: true }
   }
 
@@ -45,6 +53,9 @@ export class UpdatedRows {
    */
   has({ typed, value }: RowView, row: number, record: StoredRecord): boolean {
     if (typed?.hasTemplates !== true || lengthAt(value, row) < 0) return false
+    const [{ isUpdated, nulls }, isJson] = [this.#edits, record.schemaId === undefined]
+    if (!isUpdated && !isJson) return false
+    const nullsCount = nulls === 'all' || (nulls === 'json' && isJson)
     if (this.#encoder === null || this.#rows === ROWS_PER_ENCODER) [this.#encoder, this.#rows] = [new ValueEncoder(this.#options), 0]
     const at = this.#rows++
     this.#encoder.take(record, at, record.schemaId)
@@ -61,9 +72,9 @@ export class UpdatedRows {
       // A value that did not fit its column is in another one, such as `amount_double`, or in none.
       const isUnfit = isWidened && !before.every(text => Number.isSafeInteger(Number(text)))
       const isElsewhere = (leaf: LeafValues): boolean =>
-        leaf.path.some((name, i) => name.startsWith(`${old.path[i]}_`)) &&
+        leaf.path.some((name, i) => name !== old.path[i] && withoutTypeSuffix(name) === withoutTypeSuffix(old.path[i] ?? '')) &&
         valuesOf(leaf, typed.from + row, false).length > valuesOf(filled.get(pathName(leaf.path)), at, false).length
-      differs ||= after.length >= before.length || (this.#nullsCount && !isUnfit && !typed.leaves.some(isElsewhere))
+      differs ||= after.length >= before.length || (nullsCount && !isUnfit && !typed.leaves.some(isElsewhere))
     }
     return isTyped && differs
   }

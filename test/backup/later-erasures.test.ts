@@ -35,7 +35,11 @@ test('a restore reads the original store, and goes on without later erasures onl
   await broker.stop()
   const moved = join(others, 'moved')
   renameSync(store, moved)
-  await fails(restore('refused'), 1, /\n- erasures after .* the original store cannot be read[^]*--erasures-from[^]*--allow-incomplete-erasures/)
+  await fails(
+    restore('refused'),
+    1,
+    /\n- erasures after .* the original store cannot be read[^]*--erasures-from[^]*--allow-incomplete-erasures/,
+  )
   assert.ok(!existsSync(join(others, 'refused', 'meta')))
   assert.doesNotMatch((await restore('refused', ` --erasures-from ${moved}`)).error, /are unknown/)
   const accepted = await restore('refused', ' --allow-incomplete-erasures')

@@ -68,9 +68,12 @@ class Topic:
         write_deltalake(self.path, pa.Table.from_pylist(list(rows), self.schema()), mode='append')
 
     def update(self, updates, predicate=None):
+        self.change(lambda table: table.update(updates, predicate=predicate))
+
+    def change(self, job):
         def is_done():
             try:
-                return DeltaTable(self.path).update(updates, predicate=predicate)
+                return job(DeltaTable(self.path))
             except CommitFailedError:
                 return False
         until('an update without a conflict', is_done)
@@ -246,6 +249,27 @@ def updates_of_rows_stored_as_bytes():
     assert [json.loads(value) for value in values[:4]] == expected and values[4] == sent[4], values
 
 
+def deletes_change_no_other_message():
+    topic = Topic('thinned', **{'bayou.value.format': 'auto'})
+
+    def prefix(default):
+        schema = record('Row', ('id', 'int'), *([('land', 'string', default)] if default else []))
+        return b'\0' + registry.register_schema('thinned-value', Schema(json.dumps(schema), 'AVRO')).to_bytes(4, 'big')
+
+    # A number with a needless second byte keeps a message as bytes.
+    sent = [prefix(None) + b'\x80\0', prefix(None) + b'\x82\0', prefix('de') + b'\x04\x02x']
+    for value in sent:
+        topic.produce(value)
+    until('the default', lambda: 'land' in topic.schema().names and topic.column('land') == ['de', 'de', 'x'])
+    topic.update({'land': "'updated'"}, 'id = 1')
+    until('the update', lambda: b'updated' in topic.values(3)[1])
+    topic.change(lambda table: table.delete('id = 1'))
+    topic.produce(prefix('fr') + b'\x06\x02x')
+    until('the new default', lambda: topic.column('land') == ['fr', 'x', 'x'])
+    assert topic.whole_offsets() == [0] and topic.values(3)[0] == sent[0]
+
+
+deletes_change_no_other_message()
 updates_that_do_not_fit()
 updates_of_rows_stored_as_bytes()
 avro()

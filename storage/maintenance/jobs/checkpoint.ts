@@ -1,5 +1,5 @@
 /** Writes checkpoints of the Delta log: after many commits, and a last one when the table has gone quiet. */
-import { editedAppId, inheritedPrefix, lateByAppId, lateUntilAppId, lostAppId } from '../../delta/app-ids.ts'
+import { bytesUpdatedAppId, editedAppId, inheritedPrefix, lateByAppId, lateUntilAppId, lostAppId } from '../../delta/app-ids.ts'
 import type { DeltaTable } from '../../delta/table.ts'
 import { StoreError } from '../../objects/object-store.ts'
 import type { MaintainedTable, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
@@ -33,9 +33,14 @@ export const checkpointJob: MaintenanceJob = {
  */
 export async function noteEdits(table: DeltaTable, { env }: MaintenanceDependencies): Promise<void> {
   const { snapshot } = table
-  const txns = Object.entries({ [editedAppId]: snapshot.foreign.editedAt, [lostAppId]: snapshot.foreign.lostAt })
-    .concat(Object.entries({ [lateUntilAppId]: snapshot.foreign.late.untilMs, [lateByAppId]: snapshot.foreign.late.byMs }))
-    .concat(Array.from(snapshot.foreign.inheritedLacks, mark => [inheritedPrefix + mark, 1]))
+  const { editedAt, bytesUpdatedAt, updated, lostAt, late, inheritedLacks } = snapshot.foreign
+  const txns = Object.entries({
+    [editedAppId]: editedAt,
+    [bytesUpdatedAppId]: updated.size === 0 ? 0 : bytesUpdatedAt,
+    [lostAppId]: lostAt,
+  })
+    .concat(Object.entries({ [lateUntilAppId]: late.untilMs, [lateByAppId]: late.byMs }))
+    .concat(Array.from(inheritedLacks, mark => [inheritedPrefix + mark, 1]))
     .map(([appId, to]) => ({ appId, from: snapshot.txn(appId) ?? null, to }))
     .filter(({ from, to }) => to > (from ?? 0))
   if (txns.length > 0) await table.commit({ commitId: env.uuid(), operation: 'OPTIMIZE', adds: [], removes: [], txns })

@@ -10,7 +10,7 @@ import { isMergeable } from '../../delta/merge-plan.ts'
 import { damageMessages } from '../../delta/foreign-files.ts'
 import { isLasting } from '../../delta/locate-files.ts'
 import { addOf } from '../../delta/lost-log.ts'
-import { rowsIn } from '../../delta/snapshot.ts'
+import { rowsRepeatedBy } from '../../delta/snapshot.ts'
 import type { RepeatingCommit, SnapshotView, TableFile } from '../../delta/snapshot.ts'
 import { DamagedFileError } from '../../parquet/errors.ts'
 import type { MaintenanceJob } from '../job.ts'
@@ -54,7 +54,7 @@ export async function* takeBackRepeating(
     const missing = await table.missingFiles(restored.flatMap(add => pathsOf(add, table.location)))
     if (missing.length > 0) {
       if (commit.hides) table.report(damageMessages.claimed, { version: commit.version })
-      if (rowsIn(commit.added) === rowsIn(commit.replaced.map(({ file }) => file))) table.snapshot.forgetRepeating(commit.version)
+      if (rowsRepeatedBy(commit) === 0) table.snapshot.forgetRepeating(commit.version)
       else if (yield* mergeCopies(shard, commit, locate)) versions.push(commit.version)
       continue
     }
@@ -87,7 +87,7 @@ async function* mergeCopies(shard: RewrittenShard, commit: RepeatingCommit, loca
   if (failures.has(added[0]!)) throw refusal(failures.get(added[0]!)!)
   const [damage] = files.flatMap(file => damageOf(table, file) ?? [])
   if (damage !== undefined) throw refusal(damage)
-  const repeated = rowsIn(added) - rowsIn(commit.replaced.map(({ file }) => file))
+  const repeated = rowsRepeatedBy({ ...commit, added })
   try {
     return (yield { rewrites: [{ files, rows: { kind: 'distinct', repeated } }], isRepair: true }).isDone
   } catch (error) {

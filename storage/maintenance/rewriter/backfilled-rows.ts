@@ -1,12 +1,14 @@
 /** Derives the typed columns for the rows of one data file, as a flush would now. */
+import { bytesUpdatedAppId } from '../../delta/app-ids.ts'
 import { isEditedByOthers } from '../../delta/table-state.ts'
-import { typingOf } from '../../delta/typing.ts'
+import { typingOf, wasTyped } from '../../delta/typing.ts'
 import { mergedBytesMax } from '../../delta/file-weight.ts'
-import type { TableFile } from '../../delta/snapshot.ts'
+import type { SnapshotView, TableFile } from '../../delta/snapshot.ts'
 import { encodeGrowing } from '../../flush/growing-columns.ts'
 import { assertLed } from '../../flush/table-position.ts'
 import type { ParquetInput } from '../../parquet/byte-source.ts'
 import type { BackfilledFile, RowPlace } from '../../parquet/backfill.ts'
+import type { Edits } from '../../parquet/updated-rows.ts'
 import type { ColumnPath } from '../../values/value-fields.ts'
 import type { RewrittenShard } from '../rewriting.ts'
 import type { SurvivingRows, RewriterDependencies } from './step.ts'
@@ -25,8 +27,7 @@ export async function* backfilledParts(
     file: input,
     partitions: slices?.map(({ partition }) => partition) ?? [null],
     bytesMax: mergedBytesMax,
-    // Another format may put values into columns that were NULL before.
-    edits: isEditedByOthers(snapshot) ? { nullsCount: typingOf(snapshot.metadata)?.swap?.columns !== null } : undefined,
+    edits: editsOf(snapshot, file),
     compression: options.parquetCompression,
   }
   let carried: readonly ColumnPath[] = []
@@ -41,4 +42,12 @@ export async function* backfilledParts(
     yield part
     next = part.next
   }
+}
+
+function editsOf(snapshot: SnapshotView, { key }: TableFile): Edits | undefined {
+  if (!isEditedByOthers(snapshot)) return undefined
+  const isUpdated = snapshot.foreign.updated.has(key) || snapshot.txns.has(bytesUpdatedAppId)
+  const typing = typingOf(snapshot.metadata)
+  // Another format or schema may put values into columns that were NULL before.
+  return { isUpdated, nulls: !isUpdated || typing === null || typing.swap?.columns === null ? 'none' : wasTyped(typing) ? 'all' : 'json' }
 }

@@ -249,17 +249,13 @@ simulated('a file that another program has brought back without its deletion vec
   assert.deepEqual([restored?.deletionVector, await world.keys(), world.broker.warnings], [null, 'a b c d secret', []])
 })
 
-simulated('a file whose deletion vector is gone is not restored, and the status tells of the repeated rows', async world => {
+simulated('a file whose deletion vector is gone is not restored, and the repeated rows are merged', async world => {
   const { restored } = await optimizeWithVector(world, { isVectorGone: true })
   assert.equal(restored, undefined)
-  assert.match(JSON.stringify(world.topic.table.incidents), /repeats rows; the files that it replaced are gone/)
+  assert.deepEqual([await world.keys(), world.topic.table.incidents], ['a b c d', []])
 })
 
-simulated(
-  'repeated rows leave although a deletion vector hides as many rows',
-  async world => {
-    await optimizeWithVector(world, { repeated: 1 })
-    assert.match(await world.keys(), /^a b c d/)
-  },
-  'the count of rows includes hidden ones; see docs/KNOWN-FAULTS.md',
-)
+simulated('repeated rows leave although a deletion vector hides as many rows', async world => {
+  await optimizeWithVector(world, { repeated: 1 })
+  assert.match(await world.keys(), /^a b c d/)
+})
