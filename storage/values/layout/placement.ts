@@ -150,7 +150,8 @@ class Placer {
   }
 
   /** Returns null if the field gets no leaf. */
-  #field(parent: FieldNode, name: string, type: LayoutType): readonly [string, ColumnType] | null {
+  #field(parent: FieldNode, name: string, given: LayoutType): readonly [string, ColumnType] | null {
+    const type = parent.byField.get(name)?.hasShape('long') === true ? withLongAsMain(given) : given
     if (type === 'timestamp') return this.#timestamp(parent, name)
     const shape = this.#shape(type, 'struct')
     const inner = innermostOf(type, this.#layout)
@@ -283,4 +284,13 @@ class Placer {
     this.#members.set(group, members)
     return members
   }
+}
+
+/** A query reads a record again with a BIGINT if its DOUBLE cannot hold a long. The other branches of the merged union then have no column. */
+function withLongAsMain(type: LayoutType): LayoutType {
+  if (typeof type !== 'object' || type[0] !== 'union' || type[2] === undefined) return type
+  const [, branches, { main }] = type
+  const long = branches.findIndex(([, branch]) => branch === 'long')
+  if (long < 0 || (branches[main]?.[1] !== 'double' && branches[main]?.[1] !== 'float')) return type
+  return ['union', branches, { main: long, unresolved: [...branches.keys()].filter(at => at !== long && branches[at]![1] !== 'null') }]
 }

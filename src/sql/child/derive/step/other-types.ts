@@ -52,8 +52,10 @@ export async function changesFor(
 ): Promise<Change[] | Column> {
   const changes = [...before]
   for (const misfit of misfits) {
-    const [[column], change] = [misfit, changeFor(misfit)]
-    if (change === null || changes.filter(one => leafPathOf(one.column) === leafPathOf(column)).length === CHANGES_MAX) return column
+    const [column] = misfit
+    const earlier = changes.filter(one => leafPathOf(one.column) === leafPathOf(column))
+    const change = changeFor(misfit, earlier)
+    if (change === null || earlier.length === CHANGES_MAX) return column
     changes.push(change)
     if (!change.isWider && !(await isIndifferent(connection, query, changes))) return column
   }
@@ -67,7 +69,7 @@ export function withChanges({ shape }: Query, changes: readonly Change[]): Query
     : withTypes(shape.fields, new Map(changes.map(({ column, type }) => [leafPathOf(column), type])))
 }
 
-function changeFor([column, other, isRounded = false]: Misfit): Change | null {
+function changeFor([column, other, isRounded = false]: Misfit, earlier: readonly Change[]): Change | null {
   const [type, otherType] = [leafTypeOf(column), other === null ? '' : leafTypeOf(other)]
   const isAlike = otherType !== '' && other!.steps.length === column.steps.length
   const mayWiden = !isRounded && (other === null || (isAlike && /^(long|integer|double|float|decimal)/.test(otherType)))
@@ -75,7 +77,9 @@ function changeFor([column, other, isRounded = false]: Misfit): Change | null {
   if (mayWiden && wider !== undefined) return { column, type: wider, isWider: true }
   if (type !== 'string') return type === '' ? null : { column, type: 'string', isWider: false }
   // A text holds any JSON, but a schema or a hint keeps its own type.
-  return isAlike ? { column, type: otherType as LeafType, isWider: false } : null
+  if (isAlike) return { column, type: otherType as LeafType, isWider: false }
+  // A union may have a long beside its double.
+  return earlier.some(one => leafTypeOf(one.column) === 'double') ? { column, type: 'long', isWider: false } : null
 }
 
 async function isIndifferent(connection: DuckDBConnection, query: Query, changes: readonly Change[]): Promise<boolean> {
