@@ -190,6 +190,20 @@ test('strict derived topics', async t => {
     assert.equal((await alter('costly', 'SELECT id FROM clean')).state, 'running')
   })
 
+  await t.test('a compacted topic of an earlier release goes on deleting the keys of rejected events after alter', async () => {
+    await api.call('POST /topics', { name: 'tickets', partitions: 1 })
+    await send(api, 'tickets', [{ open: true }], { key: 'a' })
+    const sql = 'SELECT key, open FROM tickets WHERE open'
+    await derive('open', sql, { configs: { 'cleanup.policy': 'compact' } })
+    await changeDerivation(broker.services, stored('open'), current => ({
+      ...current,
+      plan: JSON.stringify({ ...JSON.parse(current.plan), rules: undefined }),
+    }))
+    await api.call('PATCH /derived-topics/:topic', { topic: 'open', sql })
+    await send(api, 'tickets', [{ open: false }], { key: 'a' })
+    assert.equal((await pairsOf('open')).at(-1), 'a null')
+  })
+
   await t.test('a query of an earlier release keeps its keys, unless it tries to hide them', async () => {
     for (const [name, sql] of Object.entries({
       kept: 'SELECT id FROM users',

@@ -16,7 +16,7 @@ import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
 import { HINTS, alteredHints } from './altered-hints.ts'
 import { limitWarnings, roomFor } from './column-limit.ts'
-import { lostChanges, lostDeletes } from './deletes.ts'
+import { filtersStates, lostChanges, lostDeletes } from './deletes.ts'
 import type { Loss } from './deletes.ts'
 import type { Conflict } from './descendants.ts'
 import { commonConfigs, hintsOf, hintsText, retypedWarnings, typeWarnings } from './query-types.ts'
@@ -74,7 +74,9 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
 /** Returns the shape of a topic whose query changes. The earlier choices stay unless they are given. */
 export function alteredShapeOf(topic: TopicRecord, definition: Definition, given: Choices, config: Config): Shape {
   const before = planOf(topic.derivation!)
-  const { skipFiltered = before.skipsFiltered, asEvents = before.rules?.asEvents } = given
+  // Before 0.11.0, a record that yielded no row deleted its key in any compacted topic.
+  const didDelete = before.rules === undefined && given.asEvents !== true && filtersStates(before, topic, config)
+  const { skipFiltered = didDelete ? false : before.skipsFiltered, asEvents = before.rules?.asEvents } = given
   const { kept, added } = alteredHints(topic.configs[HINTS] ?? '', before, definition.plan, hintsOf(definition))
   const hints = hintsText(added, kept)
   const configs = { ...topic.configs, ...(hints !== (topic.configs[HINTS] ?? '') && { [HINTS]: hints }) }
