@@ -53,3 +53,8 @@ export function pastLimit(kind: SqlErrorKind, what: string, setting: string, val
 export function pastMemory(memoryBytes: number): SqlError {
   return pastLimit('memory', 'needs more memory than', 'sql.memory.bytes', memoryBytes)
 }
+
+/** For a trial of a query that may be refused. */
+export function undefinedIfInvalid(error: unknown): undefined {
+  if (!(error instanceof SqlError) || error.kind !== 'invalid') throw error
+}

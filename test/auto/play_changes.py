@@ -115,7 +115,7 @@ class Topic:
         for history in self.histories:
             for path, type in paths_in(history.versions[version]):
                 field = ".".join(f'"{name}"' for name in root + path)
-                is_typed = len(path) == 1 and history.fits_expressions(version)
+                is_typed = len(path) == 1 and history.fits_expressions(version) and not history.gains_members(version, type)
                 columns += [(sql, history, path, type) for sql in [field, f"coalesce({field}, NULL)"][: 1 + is_typed]]
         items = ", ".join(f"{sql} AS c{at}" for at, (sql, *_) in enumerate(columns))
         sql = f"SELECT {'.'.join((*root, 'id'))} AS id, {'.'.join((*root, 'parent'))} AS parent, card::VARCHAR AS card, {items} FROM {self.name}"

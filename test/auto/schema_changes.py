@@ -191,6 +191,12 @@ class Changes:
         booleans = [number for number, kind in kinds(self.versions[known]).items() if kind == "boolean"]
         return self.schema_type == "AVRO" or all(kinds(root).get(number, "boolean") == "boolean" for root in self.versions[known:] for number in booleans)
 
+    def gains_members(self, known, type):
+        """Whether a record in a type gets a further field later. That fails an expression over the whole, and would hide the other histories."""
+        ids = {one["id"] for one in types_in(type)}
+        numbers = lambda roots: {field["number"] for root in roots for one in types_in(root) if one["id"] in ids for field in one.get("fields", [])}
+        return numbers(self.versions) != numbers(self.versions[: known + 1])
+
     def value(self, type):
         kind = type["kind"]
         if kind == "enum":

@@ -27,7 +27,7 @@ test('the forms of queries', async t => {
         const [first] = ordersOf(format, 1)
         const check = async (sql: string, rowsOf: (order: Order) => (readonly [key: unknown, value: unknown])[]) => {
           const { plan, run } = await query(sql, first.bytes)
-          assert.deepEqual(plan.unproved, nothing, sql)
+          assert.deepEqual([plan.unproved, plan.sources[0].wholes], [nothing, undefined], sql)
           const orders = [first, ...[1, 2, 3].flatMap(() => ordersOf(format, 8, dice))]
           const { rows, failed } = await run(
             orders.map(({ bytes }) => message(bytes, 'k')),
@@ -74,7 +74,7 @@ test('the forms of queries', async t => {
     for (const [, , , sql] of rows) assert.deepEqual((await query(sql)).plan.unproved, nothing, sql)
   })
 
-  await t.test('any other form runs, and is named', async () => {
+  await t.test('any other form runs and is named, and so is each object that it takes whole', async () => {
     for (const [sql, named] of Object.entries({
       'SELECT hash(id) AS h, qty::FLOAT AS f FROM orders': 'hash,::FLOAT;',
       'SELECT id FROM orders SEMI JOIN (VALUES (1)) v(id) USING (id)': 'SEMI JOIN;',
@@ -83,11 +83,16 @@ test('the forms of queries', async t => {
       "SELECT list_transform(items, lambda props: props ->> 'sku') AS a FROM orders": ';items',
       'SELECT props AS key, id FROM orders': ';props',
       'SELECT unnest(items, recursive := true) FROM orders': ';items',
-      'SELECT v.*, created FROM orders, (VALUES (1)) v(one)': ';created',
-      'SELECT created FROM orders UNION ALL SELECT props.seen FROM orders': ';created,props.seen',
+      'SELECT v.*, created FROM orders, (VALUES (1)) v(one)': ';',
+      'SELECT v.*, props FROM orders, (VALUES (1)) v(one)': ';props',
+      'SELECT created FROM orders UNION ALL SELECT props.seen FROM orders': ';',
     })) {
       const { plan, run } = await query(sql)
-      assert.equal(`${plan.unproved.constructs.join()};${plan.unproved.converted.join()}`, named, sql)
+      assert.equal(
+        `${plan.unproved.constructs.join()};${plan.sources[0].wholes?.map(({ path }) => path.join('.')).join() ?? ''}`,
+        named,
+        sql,
+      )
       assert.notEqual((await run()).values.length, 0, sql)
     }
   })

@@ -179,8 +179,7 @@ test('the fields that a query names', async t => {
     assert.deepEqual(await run("SELECT seen ->> '$' AS value FROM t WHERE n = '12.0'", ['{"n":12.0,"seen":"2026-03-01T00:30:00+09:00"}']), [
       records[0].seen,
     ])
-    for (const item of ['seen::VARCHAR', "concat(n, ' ', seen)"])
-      assert.deepEqual((await compiled(job, `SELECT ${item} AS x FROM t`, { t: records })).plan.unproved.converted, ['seen'])
+    assert.deepEqual(await run('SELECT seen::VARCHAR AS value FROM t', records.slice(0, 1)), ['2026-02-28 15:30:00+00'])
   })
 
   await t.test('a record that a condition rejects does not fail for the type of another field', async () => {

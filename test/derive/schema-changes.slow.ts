@@ -162,6 +162,23 @@ test('changes of the schema of a source', async t => {
     }
   })
 
+  await t.test('a later member fails a record only if the whole object matters', async () => {
+    const withMembers = async (item: string, first: object, later: object) => {
+      const { values, failed } = await (await compiled(job, `SELECT ${item} AS x FROM t`, { t: [first] })).run([later])
+      return [...values, ...failed].join()
+    }
+    const [first, later] = [
+      { now: { id: 1, city: 'a' }, old: { id: 1 } },
+      { now: { id: 2, zip: 1 }, old: { id: 1, zip: 1 } },
+    ]
+    assert.equal(await withMembers('(coalesce(now, old)).id', first, later), '{"x":2}')
+    for (const item of ['coalesce(old, now)', 'old::VARCHAR', '{o: old}::STRUCT(o VARCHAR)', 'md5(coalesce(old, now)::VARCHAR)'])
+      assert.match(await withMembers(item, first, later), /^0 type (old|now)$/, item)
+    const [cards, wider] = [card, record('Card', { brand: 'string', n: 'int' })].map(values => orders({ type: 'map', values }))
+    const ofMap = (item: string) => run(`SELECT ${item} AS r FROM t`, cards(0, 0), wider(1, 1, 'a', 'visa', 7, 0))
+    assert.deepEqual([await ofMap("payment['a'].brand"), await ofMap("payment['a']")], [['{"r":"visa"}'], ['0 type payment']])
+  })
+
   await t.test('a long beside a double is not rounded', async () => {
     const large = (prefix: Buffer) => Buffer.concat([prefix, bytesOf('8280808080808020')])
     const [first, second] = [[], ['long']].map(more => orders(['null', 'double', ...more]))
@@ -169,7 +186,13 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(await rows('SELECT payment AS p FROM t'), ['{"p":5}', '{"p":9007199254740993}'])
     assert.deepEqual(await rows('SELECT payment + 1 AS p FROM t'), ['{"p":6.0}', '1 type payment'])
     for (const type of ['BIGINT', 'VARCHAR', 'DECIMAL(20,0)'])
-      assert.equal((await rows(`SELECT payment::${type} AS p FROM t`))[1], '1 type payment', type)
+      assert.match((await rows(`SELECT payment::${type} AS p FROM t`))[1], /^\{"p":"?9007199254740993"?\}$/, type)
+    const texts = orders(['null', 'double', 'long', 'string'])
+    assert.deepEqual(await run('SELECT payment::BIGINT AS p FROM t', first(0, 0), texts(1, 3, 'a'), large(texts(2, 2)), texts(3, 0)), [
+      '{"p":9007199254740993}',
+      '{"p":null}',
+      '0 type payment',
+    ])
     const [struct, wider] = [[], ['long']].map(more => orders(['double', 'string', ...more]))
     assert.deepEqual(await run('SELECT payment AS p FROM t', struct(0, 1, 'a'), large(wider(1, 2))), [
       '{"p":{"double":null,"string":null,"long":9007199254740993}}',

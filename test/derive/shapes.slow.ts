@@ -91,13 +91,13 @@ test('the shapes of derived topics', async t => {
     }
   })
 
-  await t.test('a query that would lose the later members of an object says so', async () => {
+  await t.test('a query with SQL that is not tested says so', async () => {
     await create(api, 'goods', [{ sku: 'a', attrs: { color: 'red' }, parts: [{ n: 1 }] }], auto)
     const said = async (sql: string) => (await api.call('POST /derived-topic-trials', { sql })).warnings.join()
     assert.equal(await said('SELECT sku, e.key AS name FROM goods, json_each(attrs) e'), '')
     assert.equal(await said('SELECT sku, unnest(parts) AS part FROM goods'), '')
     const { warnings } = await derive('unproved', 'SELECT hash(sku) AS id, to_json(attrs) AS attrs FROM goods')
-    assert.match(warnings.join(), /does not test in derived topics \(hash\).*converts fields to fixed types \(attrs\)/)
+    assert.match(warnings.join(), /does not test in derived topics \(hash\)/)
     assert.deepEqual((await caughtUp(api, 'unproved')).warnings, warnings)
     assert.equal(await said('SELECT attrs, part.n FROM goods, unnest(parts) u(part) WHERE attrs IS NOT NULL'), '')
     const all = "SELECT e.key AS name FROM goods, json_each(decode(goods.value), '$.attrs') e WHERE attrs.color IS NULL"

@@ -154,10 +154,6 @@ export interface Findings {
   readonly mayDrop: boolean
   /** The same, but an outer join does not count. */
   readonly filters: boolean
-  /** Whether the query has a single source, and that source has the changes of a database. */
-  readonly readsChanges: boolean
-  /** Whether one of the query's own conditions tells deletes from other records. */
-  readonly choosesDeletes: boolean
   /** Whether `after` has a value even in deletes and truncates, which then count as updates. */
   readonly fillsAfter: boolean
   /** Whether a condition of the query lets nothing but tombstones pass. */

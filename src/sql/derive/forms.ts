@@ -42,8 +42,8 @@ export const provedForms: Readonly<Record<string, readonly string[]>> = {
 const proved: ReadonlySet<string> = new Set(Object.values(provedForms).flat())
 const LISTED_MAX = 20
 
-export function unprovedOf(constructs: readonly string[], converted: readonly string[]): Unproved {
-  return { constructs: constructs.filter(one => !proved.has(one)).slice(0, LISTED_MAX), converted: converted.slice(0, LISTED_MAX) }
+export function unprovedOf(constructs: readonly string[], castsBytes: boolean): Unproved {
+  return { constructs: constructs.filter(one => !proved.has(one)).slice(0, LISTED_MAX), converted: [], ...(castsBytes && { castsBytes }) }
 }
 
 /** The warnings quote parts of the query only for a caller who may see it. */
@@ -56,7 +56,7 @@ export function formWarnings({ constructs, converted, castsBytes }: Unproved, se
     )
   if (converted.length > 0)
     warnings.push(
-      `The query converts fields to fixed types${listed(converted)}. Times are moved to UTC, and a later member or a value of another type fails its record. To avoid that, select the fields by name, or read them with ->> or with FROM topic, unnest(list) AS u(item).`,
+      `The query converts fields to fixed types${listed(converted)}, and leaves out the members that producers have added since. To include them, and to stop at further ones, set the query again with bayou derive alter.`,
     )
   if (castsBytes)
     warnings.push(

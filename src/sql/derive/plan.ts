@@ -42,7 +42,7 @@ export interface FieldText {
 /** What a query has beyond the proved forms (`forms.ts`). */
 export interface Unproved {
   readonly constructs: readonly string[]
-  /** The objects that expressions take whole, and the fields that are typed although the query only passes them on. */
+  /** In a plan without `rules`, which has no `wholes`: the fields that lose later members. */
   readonly converted: readonly string[]
   /** Set if the query casts bytes to text. */
   readonly castsBytes?: true
@@ -81,7 +81,7 @@ export interface SourceShape {
   /** The objects that a `*` stands for, with the fields that they had when the query was set. */
   readonly stars?: readonly (FieldPath & { readonly known: readonly string[] })[]
   /** The objects that expressions take whole, with the members that their types have. A value in any other member fails its record. */
-  readonly wholes?: readonly (FieldPath & { readonly members: Members })[]
+  readonly wholes?: readonly (FieldPath & { readonly members: Members })[] | undefined
   /** The fields in the column `textsName`. The lists of all sources have the same length, with null for a text that only others have. */
   readonly texts?: readonly (FieldText | null)[]
   /**

@@ -10,7 +10,7 @@ import { listStep } from '../../../storage/values/repeats.ts'
 import { columnName, ownedBy } from '../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import { writtenName } from '../child/derive/typed-fields.ts'
-import { SqlError } from '../errors.ts'
+import { undefinedIfInvalid } from '../errors.ts'
 import { hadOtherUnions } from '../fields/former-unions.ts'
 import type { Job } from '../job.ts'
 import { folded } from '../sql-text.ts'
@@ -54,22 +54,23 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
     if (!plan.isChecked && hasDecodedFields(fields) && (copies ?? texts) !== undefined)
       return 'its rows have recursive fields as Base64, and this release writes them as JSON'
   }
-  const compiled = await job.derive('compile', { sql, sources, copiesParts: plan.rules === undefined }).catch((error: unknown) => {
-    if (!(error instanceof SqlError) || error.kind !== 'invalid') throw error
-  })
+  const compiled = await job.derive('compile', { sql, sources, copiesParts: plan.rules === undefined }).catch(undefinedIfInvalid)
   const kept = { ...plan, ...compilerMarks, ...(hasHadOtherKeys(derivation) && { hadOtherKeys: true as const }) }
   if (compiled !== undefined && isDeepStrictEqual(resultsOf(compiled), resultsOf(plan))) {
     const { findings, sources: shapes, ...parts } = compiled
+    // Records go on without the later members of objects, unless the query was set under the rule that fails them.
+    const converted = plan.rules === undefined ? shapes.flatMap(({ wholes = [] }) => wholes.map(({ path }) => path.join('.'))) : []
     // The members that a star keeps were learned from records, and stay as they are.
-    const pinned = plan.sources.map(({ configs, schemaIds, surveyed, stars, copies }, at) => ({
+    const pinned = plan.sources.map(({ configs, schemaIds, surveyed, stars, copies, wholes }, at) => ({
       ...shapes[at]!,
       configs,
       schemaIds,
       surveyed,
+      wholes,
       ...(stars && { stars }),
       ...(copies && { copies }),
     }))
-    return { mayDrop: findings.mayDrop, ...kept, ...parts, sources: pinned }
+    return { mayDrop: findings.mayDrop, ...kept, ...parts, unproved: { ...parts.unproved!, converted }, sources: pinned }
   }
   // Release 0.10.0 computes the same rows as this one. It only stored too little about some inputs, or took a query that is refused now.
   if (plan.compiler === undefined && plan.mergesUnions) return kept

@@ -17,7 +17,7 @@ import { schemaColumn, withoutColumns } from '../../../storage/values/value-fiel
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import { columnsOf, stepsOf } from '../child/derive/relations.ts'
 import type { DeriveCalls, Query } from '../derive/calls.ts'
-import { SqlError } from '../errors.ts'
+import { SqlError, undefinedIfInvalid } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { identifier } from '../sql-text.ts'
 import { keyOfFields, startsWith, twinsOf, withDescendants } from './columns.ts'
@@ -171,9 +171,7 @@ export async function refuseFormerBranches(
     const former = columns.filter(({ fields }) => moves.some(({ from }) => from.join() === fields.join()))
     if (former.length === 0) continue
     const sources = query.sources.with(at, { ...source, fields: withoutColumns(source.fields, former.map(stepsOf)) })
-    const without = await job.derive('compile', { ...query, sources }).catch((error: unknown) => {
-      if (!(error instanceof SqlError) || error.kind !== 'invalid') throw error
-    })
+    const without = await job.derive('compile', { ...query, sources }).catch(undefinedIfInvalid)
     const inLiterals = new Set(query.sql.match(/'[^']*'/g)?.flatMap(literal => literal.split(/\W+/)))
     const isInPath = ({ from }: Move): boolean =>
       inLiterals.has(from.at(-1)!) && compiled.sources[at]!.texts?.some(text => text !== null && text.path[0] === from[0]) === true

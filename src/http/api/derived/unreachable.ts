@@ -15,6 +15,7 @@ import { inGroups, marked, runsIn } from '../../../sql/position-sets.ts'
 import { tableOf } from '../../../sql/tables.ts'
 import type { Table } from '../../../sql/tables.ts'
 import type { BrokerContext } from '../broker/context.ts'
+import { inJob } from './define.ts'
 import { isCompacted } from './rules.ts'
 
 export interface Unreachable {
@@ -104,7 +105,7 @@ export class UnreachableRows {
     for (const files of inGroups(table.files)) {
       const search = async (job: Job) =>
         runsIn(job, `(SELECT "partition" AS p, "offset" AS o FROM ${await job.mount({ ...table, files })})`)
-      parts.push(positionsOf(await this.#run(search)))
+      parts.push(positionsOf(await inJob(this.#context, search)))
     }
     return union(parts)
   }
@@ -123,7 +124,7 @@ export class UnreachableRows {
         const rows = await marked(job, placesOf(await job.mount({ ...table, files })), 'known', known, ['sp', 'so'])
         return await job.select(`SELECT 1 FROM ${rows} WHERE NOT known LIMIT 1`, 1)
       }
-      if ((await this.#run(search)).rowCount > 0) return true
+      if ((await inJob(this.#context, search)).rowCount > 0) return true
     }
     return false
   }
@@ -133,11 +134,6 @@ export class UnreachableRows {
     const { reader, store, checkpoints } = parts.tables
     const fresh = await reader.open(topic, { flush: true, signal })
     return tableOf({ store, location: fresh.location, log: { checkpoints, clock } }, await fresh.readIfExists())
-  }
-
-  #run<T>(work: (job: Job) => Promise<T>): Promise<T> {
-    const { parts, signal, caller } = this.#context
-    return parts.sql.run(work, signal, caller.holder)
   }
 }
 

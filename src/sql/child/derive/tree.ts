@@ -127,6 +127,11 @@ export function nameOf({ alias, column_names: path }: Node): string {
   return folded(alias ?? path?.at(-1) ?? '')
 }
 
+/** The names in lower case that a query gives to columns and tables. */
+export function aliasesIn(query: Node): Set<string> {
+  return new Set(nodesOf(query).flatMap(({ alias = '', column_name_alias: names = [] }) => [alias, ...names].map(folded)))
+}
+
 export function aliasOf(table: Node): string {
   return table.alias ?? table.qualified_name?.path?.at(-1) ?? table.function?.function_name ?? 'unnamed_subquery'
 }

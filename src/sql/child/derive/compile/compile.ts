@@ -6,7 +6,7 @@ import type { DeriveCalls, Query, QuerySource } from '../../../derive/calls.ts'
 import { unprovedOf } from '../../../derive/forms.ts'
 import { compilerMarks, elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
-import { SqlError } from '../../../errors.ts'
+import { SqlError, undefinedIfInvalid } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
 import { applicationsOf, castsBytes, takesElementByName } from '../bound-plan.ts'
 import { constructsIn } from './constructs.ts'
@@ -29,7 +29,7 @@ import { columnsOf, over } from '../relations.ts'
 import { Rewriter, fillsAfter, selectsTombstones } from './rewrite.ts'
 import { withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
-import { aliasOf, nameOf, namesIn, nodesOf, parsed, refusal, selectOf, selectsOf } from '../tree.ts'
+import { aliasOf, aliasesIn, nameOf, namesIn, nodesOf, parsed, refusal, selectOf, selectsOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import { UsedMembers } from './used-members.ts'
 
@@ -44,10 +44,6 @@ export async function compile(connection: DuckDBConnection, input: Query): Promi
   if (result.omits?.includes('key') !== true || !input.sources.some(({ hasKeys }) => hasKeys)) return result
   const keyForms = await keyFormsOf(connection, input, sql => compileQuery(connection, { ...input, sql }).catch(undefinedIfInvalid))
   return { ...result, findings: { ...result.findings, keyForms } }
-}
-
-function undefinedIfInvalid(error: unknown): undefined {
-  if (!(error instanceof SqlError)) throw error
 }
 
 async function compileQuery(connection: DuckDBConnection, { sql, sources: given, copiesParts = false }: Query): Promise<Result> {
@@ -75,7 +71,7 @@ async function compileQuery(connection: DuckDBConnection, { sql, sources: given,
 
 /**
  * Compiles the query again with the most exact kind of `Access` that it needs. If the query does not bind in the same way, it keeps its
- * typed fields, which `unproved` then names.
+ * typed fields.
  */
 async function withTexts(
   typed: Result,
@@ -95,7 +91,7 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
   const { written, rewriter } = bound
   const statement = await statementOf(connection, bound, copiesParts)
   const members = new UsedMembers(statement.applications, rewriter.passed.spreads)
-  const sources = await shapesOf(bound, members, copiesParts)
+  const sources = await shapesOf(bound, members)
   const shadowed = shadowedMaskIn(written, bound.outputs, sources)
   if (shadowed !== undefined)
     throw refusal(`two columns ${shadowed}`, `Leave one out, as in SELECT * EXCLUDE (${shadowed}), NULL AS ${shadowed}.`)
@@ -106,10 +102,7 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
       `To keep it as a field, select it AS value_${implied}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${implied}".`,
     )
   const findings = await findingsOf(bound, sources, declared)
-  const unproved = {
-    ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
-    ...(castsBytes(statement.applications) && { castsBytes: true as const }),
-  }
+  const unproved = unprovedOf(findings.constructs, castsBytes(statement.applications))
   return { ...statement.compiled, ...compilerMarks, unproved, sources, findings }
 }
 
@@ -198,7 +191,7 @@ async function statementOf(connection: DuckDBConnection, bound: Bound, copiesPar
 }
 
 /** Returns the fields, copies and filters of each source. */
-async function shapesOf(bound: Bound, members: UsedMembers, isLenient: boolean): Promise<SourceShape[]> {
+async function shapesOf(bound: Bound, members: UsedMembers): Promise<SourceShape[]> {
   const { rewriter, tree, typed, copies, sqlOf, binds } = bound
   const shapes: SourceShape[] = []
   for (const [at, { named, ...shape }] of typed.entries()) {
@@ -207,7 +200,7 @@ async function shapesOf(bound: Bound, members: UsedMembers, isLenient: boolean):
       const rejects = await sqlOf(select)
       if (await binds(rejects)) filters.push({ rejects, paths })
     }
-    const wholes = isLenient ? [] : members.wholes.map(path => ({ path, members: rewriter.uses[at]!.membersAt(path) }))
+    const wholes = members.wholes.map(path => ({ path, members: rewriter.uses[at]!.membersAt(path) }))
     const isAll = JSON.stringify(named) === JSON.stringify(fields, (name, value: unknown) => (name === 'isPartial' ? undefined : value))
     shapes.push({
       ...shape,
@@ -223,7 +216,7 @@ async function shapesOf(bound: Bound, members: UsedMembers, isLenient: boolean):
 
 async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared']) {
   const { written, given, outputs, parts, copies, outputsWith } = bound
-  const { uses, passed, mayDrop, filters, readsChanges, choosesDeletes, passesTruncates } = bound.rewriter
+  const { uses, passed, mayDrop, filters, passesTruncates } = bound.rewriter
   const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
   // If a source has times with nanoseconds, a time that the query passes on unchanged becomes a text, which keeps them. So the computed
   // outputs that are still timestamps have only microseconds. A new query must say that it means that.
@@ -257,8 +250,6 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
     declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),
     mayDrop,
     filters,
-    readsChanges,
-    choosesDeletes,
     fillsAfter: fillsAfter(written),
     selectsTombstones: selectsTombstones(written),
     hasNullKey: hasNullKey(written),
@@ -289,7 +280,7 @@ function mapsKeys(query: Node, place: number): boolean {
  * assigns with AS are left out.
  */
 function fieldNamesOf(shapes: readonly SourceShape[], query: Node): Map<string, string> {
-  const given = new Set(nodesOf(query).flatMap(({ alias, column_name_alias = [] }) => [alias ?? '', ...column_name_alias].map(folded)))
+  const given = aliasesIn(query)
   const columns = shapes.flatMap(({ fields }) => fields).filter(column => !isFurther(column) && !given.has(folded(column.name)))
   return new Map(columns.flatMap(({ name, field }) => (field === undefined ? [] : [[folded(name), field] as const])))
 }

@@ -9,7 +9,7 @@ import { folded } from '../../../sql-text.ts'
 import type { Unknown } from './passed-fields.ts'
 import { columnOf, itemOf, withItem } from '../typed-fields.ts'
 import { isLambda, isLength, unnestColumnsOf, unnestedBy } from './text-syntax.ts'
-import { aliasOf, argumentsOf, nodesOf, tablesIn } from '../tree.ts'
+import { aliasOf, aliasesIn, argumentsOf, nodesOf, tablesIn } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 const UNKNOWN_NAME =
@@ -26,7 +26,7 @@ export class Declarations {
 
   constructor(query: Node, sources: readonly QuerySource[]) {
     this.#query = query
-    const given = new Set(nodesOf(query).flatMap(({ alias, column_name_alias: names = [] }) => [alias ?? '', ...names].map(folded)))
+    const given = aliasesIn(query)
     this.#withheld = sources.map(({ fields, added = [] }) => fields.filter(({ name }) => given.has(folded(name)) && added.includes(name)))
     this.sources = sources.map((source, at) => ({ ...source, fields: source.fields.filter(field => !this.#withheld[at]!.includes(field)) }))
     // DuckDB ignores a RENAME of a name that it does not find.

@@ -100,8 +100,6 @@ export class PassedFields {
   readonly unknown: Unknown[] = []
   /** The changed select items that have no alias, each with its former syntax, from which DuckDB has made the name of its column. */
   readonly unnamed = new Map<Node, Node>()
-  /** The fields that are typed although the query only passes them on, or reads their text. */
-  readonly converted = new Set<string>()
   /** The indexes in `texts`, by the JSON of their entries. */
   readonly #textIndexes = new Map<string, number>()
   readonly #parts: PassedParts
@@ -152,14 +150,9 @@ export class PassedFields {
     for (const { source, path } of origins) if (path.length > 0) this.#used[source]!.push([...path.map(({ name }) => name), ...below])
   }
 
-  #convert(origins: readonly Origin[]): void {
-    for (const { path } of origins) if (path.length > 0) this.converted.add(path.map(({ name }) => name).join('.'))
-  }
-
   /** Stops copying a column: marks the fields behind it as used, and returns it as a computed one. */
   #use({ name, origins }: Passed): Passed {
     this.#read({ name, origins }, [])
-    this.#convert(origins)
     return computed(
       name,
       origins.map(({ source }) => source),
@@ -301,8 +294,6 @@ export class PassedFields {
     const inLambdas = new Set(nodes.flatMap(node => (isLambda(node) ? boundIn(node) : [])))
     for (const node of nodes.filter(one => !inLambdas.has(one))) {
       if (node.column_names !== undefined) this.#noteUnknown(node.column_names, scope)
-      const list = this.#parts.unnests(node) ? argumentsOf(node)[0]?.column_names : undefined
-      if (list !== undefined) this.#convert(resolve(list, scope)?.origins ?? [])
       // A star in a subquery may stand for the members of a struct, or for the columns of a table.
       const starred = folded(node.relation_name ?? '')
       for (const column of scope.find(({ alias }) => alias === starred)?.relation?.columns ?? []) this.#use(column)
@@ -365,8 +356,6 @@ export class PassedFields {
       if (typed.length === 0) return reads === 'json' && isBare && isMixed ? jsonIn(columnNode(...names)) : undefined
       if (reads === 'json') return jsonOf(column)
       if (reads === 'cast' || reads === 'joined') {
-        // As in SQL over the table, a time is printed in UTC, so the warning is for producers that have written a text.
-        this.#convert(typed.filter(({ source, path }) => path.at(-1)!.type === 'timestamp' && this.#parts.uses[source]!.hasTextAt(path)))
         const json = isMixed && origins.every(origin => kindOf(origin) === 'struct') ? jsonOf(column) : undefined
         return json && unquoted(json)
       }
@@ -374,9 +363,8 @@ export class PassedFields {
       if (reads === 'text or list' && origins.some(origin => (kindOf(origin) ?? 'struct') !== 'struct')) return undefined
       const json = jsonOf(column)
       if (json !== undefined) return unquoted(json)
-      const types = column.origins.map(({ path }) => path.at(-1)?.type)
-      if (types.some(type => type === 'timestamp' || typeof type === 'object')) this.#convert(column.origins)
-      return printedAsText({ ...node, alias: '' }, types.includes('timestamp'))
+      const isTime = origins.some(({ path }) => path.at(-1)?.type === 'timestamp')
+      return printedAsText({ ...node, alias: '' }, isTime)
     }
     for (const part of [...(select.select_list ?? []), { clauses }] as Node[]) {
       const former = part.class !== undefined && part.class !== 'STAR' && part.alias === undefined ? structuredClone(part) : undefined

@@ -19,7 +19,7 @@ import { passItem } from './passed-times.ts'
 import { resolveRecordNames } from './record-names.ts'
 import { SourceUse } from './source-use.ts'
 import { aliasOf, argumentsOf, call, changedBy, changedIn, column, conjunctsOf, integer, namesIn, nodesOf } from '../tree.ts'
-import { nameOf, refusal, rowNumber, selectOf, selectsOf, text } from '../tree.ts'
+import { aliasesIn, nameOf, refusal, rowNumber, selectOf, selectsOf, text } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** Whether each visible common table expression flows, by its name in lower case. */
@@ -48,12 +48,7 @@ export class Rewriter {
   readonly parts: PartUses
   /** Parts of the record that the query names without a qualifier, which would be refused if messages had such a field. */
   readonly bare: readonly string[]
-  /**
-   * Whether the only source has Debezium envelopes. The next two fields say whether a condition of the query tells deletes from other
-   * records, and whether truncates yield rows regardless of its conditions.
-   */
-  readonly readsChanges: boolean
-  readonly choosesDeletes: boolean
+  /** Whether the only source has Debezium's envelopes, and truncates yield rows regardless of the query's conditions. */
   readonly passesTruncates: boolean
   /** Whether each select is `SELECT * FROM topic`, with at most a WHERE. */
   readonly isBare: boolean
@@ -82,9 +77,8 @@ export class Rewriter {
     if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
     this.bare = resolveRecordNames(query, this.uses)
     const tested = testedIn(query)
-    this.readsChanges = sources.length === 1 && (sources[0]!.hasEnvelopes ?? hasEnvelopes(sources[0]!.fields))
-    this.choosesDeletes = tested.has('value') || (this.readsChanges && tested.has('op'))
-    this.passesTruncates = this.readsChanges && !this.choosesDeletes && keepsOp(query)
+    const readsChanges = sources.length === 1 && (sources[0]!.hasEnvelopes ?? hasEnvelopes(sources[0]!.fields))
+    this.passesTruncates = readsChanges && !tested.has('value') && !tested.has('op') && keepsOp(query)
     if (this.passesTruncates) passTruncates(query)
     this.isBare = this.#isBare(query)
     if (this.isBare) for (const select of selectsOf(query)) select.select_list = [column('value')]
@@ -110,7 +104,7 @@ export class Rewriter {
 
   /** Checks the rules that apply to every part of a query. */
   #checkExpressions(query: Node): void {
-    const defined = new Set(nodesOf(query).flatMap(({ alias, column_name_alias = [] }) => [alias ?? '', ...column_name_alias].map(folded)))
+    const defined = aliasesIn(query)
     const isKeyword = (name: string): boolean => keywords.has(name) && !defined.has(name) && !this.uses.some(use => use.has(name))
     for (const node of nodesOf(query)) {
       const [called, named] = [folded(node.function_name ?? ''), node.column_names?.length === 1 ? folded(node.column_names[0]!) : '']

@@ -132,11 +132,6 @@ export class SourceUse {
     return (type === 'string' || type === 'binary') && !isTimeType(sqlType)
   }
 
-  /** Whether the values at a path come from JSON, and not from a schema or from the query of a derived source. */
-  hasTextAt(path: readonly ValueField[]): boolean {
-    return this.#source.seen !== undefined && !isTimeType(path.at(-1)!.sqlType)
-  }
-
   /** Whether the field at a path is one of `Survey.mixed`. */
   isMixed(path: readonly ValueField[]): boolean {
     return this.#source.mixed?.some(written => isPathOf(path, written)) === true
