@@ -44,11 +44,11 @@ const addressFlags = addressSpaceBytes() < 256 * Math.pow(2, 30) && process.exec
 /** How often the child of `runOn` checks that its launcher still runs. */
 const launcherCheckMs = 200
 
-/** The other commands are over before these settings would repay a second start of Node. */
-const movesRecords = ['serve', 'produce', 'consume', 'copy', 'backup'].indexOf(process.argv[2]) >= 0
+/** For the other commands, these settings would not repay a second start of Node. */
+const holdsMuchMemory = ['serve', 'backup'].indexOf(process.argv[2]) >= 0
 
 if (nodeMajor >= majorMin) {
-  if (((movesRecords && !allocatorIsSet) || addressFlags.length > 0) && typeof process.execve === 'function') {
+  if (((holdsMuchMemory && !allocatorIsSet) || addressFlags.length > 0) && typeof process.execve === 'function') {
     // Replaces this process with a new one that has these settings. Does not return.
     process.execve(
       process.execPath,

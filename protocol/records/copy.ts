@@ -19,6 +19,7 @@ export class RangeCopier {
    * two is too short.
    */
   copy(target: Uint8Array, targetView: DataView, to: number, source: Uint8Array, start: number, length: number): void {
+    if (length === source.length && start === 0) return target.set(source, to)
     if (source !== this.#source) this.#open(source)
     if (length > LOOP_MAX) {
       if (start < 0 || start + length > source.length || to + length > target.length) throw new RangeError('a range is cut off')

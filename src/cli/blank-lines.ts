@@ -46,7 +46,7 @@ export class BlankLines {
 }
 
 function isBlank({ key, value }: Line): boolean {
-  return key === null && value.every(byte => byte === 0x20 || byte === 0x09 || byte === 0x0d)
+  return key === null && (value[0] ?? 0) <= 0x20 && value.every(byte => byte === 0x20 || byte === 0x09 || byte === 0x0d)
 }
 
 function isDocument(value: Buffer): boolean {

@@ -1,8 +1,10 @@
 /** `bayou consume`: prints the records of a topic. */
+import { isUtf8 } from 'node:buffer'
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
-import type { Bytes, TopicRecord } from '../http/api/contract/records.ts'
+import { jsonOf } from '../http/api/kafka/record-json.ts'
+import type { RecordOf } from '../http/api/kafka/record-json.ts'
 import { withoutControls } from '../config/printable.ts'
 import type { Cli } from './host.ts'
 import { addReadingOptions, withReading } from './reading/reading.ts'
@@ -20,7 +22,7 @@ interface Options extends ReadingOptions {
 /** Time limit for probing the HTTP port, since a firewall may silently drop connections to it. */
 const PROBE_MS = 5000
 const REASONS_MAX = 10
-const NEWLINE = Buffer.from('\n')
+const LF = 0x0a
 
 export function consume(command: Command, cli: Cli): void {
   addReadingOptions(command.argument('<topic>', 'topic to read'), { from: 'latest; earliest with --until or --group', until: 'never' })
@@ -73,7 +75,7 @@ async function canDecode({ api }: Session, topic: string): Promise<boolean> {
 /**
  * Reports why values were not decoded, each reason once. Keys are left out, because binary numbers look like the ids of unknown schemas.
  */
-function noteFailures(records: readonly TopicRecord[], reasons: Set<string>, terminal: Terminal): void {
+function noteFailures(records: readonly RecordOf<Buffer>[], reasons: Set<string>, terminal: Terminal): void {
   for (const { partition, offset, decodedValue } of records) {
     const reason = decodedValue?.error ?? null
     if (reason === null || reasons.has(reason) || reasons.size >= REASONS_MAX) continue
@@ -82,34 +84,53 @@ function noteFailures(records: readonly TopicRecord[], reasons: Set<string>, ter
   }
 }
 
-function asJson(records: readonly TopicRecord[], topic: string): string {
-  const lines = records.map(({ partition, offset, timestamp, key, value, headers, decodedKey, decodedValue }) =>
-    JSON.stringify({ topic, partition, offset, timestamp, key, value, headers, decodedKey, decodedValue }),
-  )
+function asJson(records: readonly RecordOf<Buffer>[], topic: string): string {
+  const lines = records.map(({ partition, offset, timestamp, key, value, headers: all, decodedKey, decodedValue }) => {
+    const headers = all.map(header => ({ key: header.key, value: jsonOf(header.value) }))
+    return JSON.stringify({
+      topic,
+      partition,
+      offset,
+      timestamp,
+      key: jsonOf(key),
+      value: jsonOf(value),
+      headers,
+      decodedKey,
+      decodedValue,
+    })
+  })
   return `${lines.map(withoutControls).join('\n')}\n`
 }
 
 /** A pipe or a file gets the bytes of each value. A terminal gets control characters escaped, and bytes that are no text in hex. */
-function asLines(records: readonly TopicRecord[], verbose: boolean, terminal: Terminal): Buffer {
-  const bytesOf = (value: Bytes): Buffer => {
-    if (terminal.isTerminal) return Buffer.from(withoutControls(textOf(value)))
-    return typeof value === 'string' ? Buffer.from(value) : Buffer.from(value?.base64 ?? '', 'base64')
-  }
-  const prefixOf = ({ partition, offset, timestamp, key, decodedKey, headers }: TopicRecord): Buffer => {
+function asLines(records: readonly RecordOf<Buffer>[], verbose: boolean, terminal: Terminal): Buffer {
+  const { isTerminal } = terminal
+  const prefixOf = ({ partition, offset, timestamp, key, decodedKey, headers }: RecordOf<Buffer>): string => {
     const fields = [
       partition,
       offset,
       timeText(timestamp),
-      textOf(decodedKey?.json ?? key),
+      decodedKey?.json ?? textOf(key),
       headers.map(one => `${one.key}=${textOf(one.value)}`).join(','),
     ]
-    return Buffer.from(fields.map(field => `${terminal.styled({ text: String(field), style: 'dim' })}\t`).join(''))
+    return fields.map(field => `${terminal.styled({ text: String(field), style: 'dim' })}\t`).join('')
   }
-  return Buffer.concat(
-    records.flatMap(record => [...(verbose ? [prefixOf(record)] : []), bytesOf(record.decodedValue?.json ?? record.value), NEWLINE]),
+  const prefixes = verbose ? records.map(prefixOf) : []
+  const values = records.map(({ value, decodedValue }) =>
+    isTerminal ? withoutControls(decodedValue?.json ?? textOf(value)) : (decodedValue?.json ?? value ?? ''),
   )
+  const bytesMax = [...prefixes, ...values].reduce((sum, part) => sum + 1 + part.length * (typeof part === 'string' ? 3 : 1), 0)
+  const out = Buffer.allocUnsafe(bytesMax)
+  let end = 0
+  values.forEach((value, at) => {
+    if (verbose) end += out.write(prefixes[at]!, end)
+    if (typeof value !== 'string') out.set(value, end)
+    end += typeof value === 'string' ? out.write(value, end) : value.length
+    out[end++] = LF
+  })
+  return out.subarray(0, end)
 }
 
-function textOf(value: Bytes): string {
-  return value === null || typeof value === 'string' ? (value ?? '') : `0x${Buffer.from(value.base64, 'base64').toString('hex')}`
+function textOf(bytes: Buffer | null): string {
+  return bytes === null ? '' : isUtf8(bytes) ? bytes.toString() : `0x${bytes.toString('hex')}`
 }

@@ -1,8 +1,9 @@
 /** `bayou copy`: sends the records of one topic to another. It reads the next records while the target acknowledges the last ones. */
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
-import type { NewRecord, TopicRecord } from '../http/api/contract/records.ts'
+import type { OutgoingRecord } from '../http/api/kafka/produce.ts'
 import { weightOf } from '../http/api/kafka/record-json.ts'
+import type { RecordOf } from '../http/api/kafka/record-json.ts'
 import { namedValues } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'
@@ -36,11 +37,12 @@ async function run(session: Session, options: Options, source: string, target: s
   if (options.keepPartitions === true && (options.partition ?? (await partitionsOf(source)) - 1) >= partitions)
     throw usageError(`--keep-partitions needs more than the ${counted(partitions, 'partition')} of ${target}`)
   using writer = session.connect()
+  const copyOf = copier(options, partitions)
   let copied = 0
   let leftOut: string | undefined
   const send = async ({ records, cursor, warning }: ReadEvent, reading: Reading): Promise<void> => {
-    const copies = records.map(record => copyOf(record, options, partitions))
-    if (copies.length > 0) await writer.call('POST /topics/:topic/records', { topic: target, records: copies })
+    const copies = records.map(copyOf)
+    if (copies.length > 0) await writer.produce(target, copies)
     reading.done(cursor)
     copied += records.length
     leftOut = warning ?? leftOut
@@ -68,7 +70,12 @@ async function run(session: Session, options: Options, source: string, target: s
 /** Joins events, since each request waits for the store. */
 async function* requestsOf(reading: Reading): AsyncGenerator<ReadEvent> {
   const events: ReadEvent[] = []
-  const joined = (): ReadEvent => ({ ...events[0]!, ...events.at(-1)!, records: events.splice(0).flatMap(({ records }) => records) })
+  const none: ReadEvent['records'] = []
+  const joined = (): ReadEvent => ({
+    ...events[0]!,
+    ...events.at(-1)!,
+    records: none.concat(...events.splice(0).map(({ records }) => records)),
+  })
   let bytes = 0
   for await (const event of reading.events({ decode: false })) {
     events.push(event)
@@ -80,17 +87,18 @@ async function* requestsOf(reading: Reading): AsyncGenerator<ReadEvent> {
   if (events.length > 0) yield joined()
 }
 
-function copyOf({ key, value, headers, timestamp, partition }: TopicRecord, options: Options, partitions: number): NewRecord {
-  const { setHeader = [], keepPartitions = false } = options
-  return {
-    key,
-    value,
-    headers: [
-      ...headers.filter(header => !setHeader.some(([name]) => name === header.key)),
-      ...setHeader.map(([name, text]) => ({ key: name, value: text })),
-    ],
-    timestamp: timestamp < 0 ? undefined : timestamp,
-    // Records without a key keep their order.
-    partition: keepPartitions || key === null ? partition % partitions : undefined,
+function copier({ setHeader = [], keepPartitions = false }: Options, partitions: number): (record: RecordOf<Buffer>) => OutgoingRecord {
+  const added = setHeader.map(([key, text]) => ({ key, value: Buffer.from(text) }))
+  return ({ key, value, headers, timestamp, partition, offset, isTruncated }) => {
+    if (isTruncated)
+      throw new ApiError(400, 'INVALID_RECORD', `the record at offset ${offset} of partition ${partition} has too many headers`)
+    return {
+      key,
+      value,
+      headers: added.length === 0 ? headers : [...headers.filter(header => !added.some(other => other.key === header.key)), ...added],
+      timestamp: timestamp < 0 ? undefined : timestamp,
+      // Records without a key keep their order.
+      partition: keepPartitions || key === null ? partition % partitions : undefined,
+    }
   }
 }

@@ -1,6 +1,7 @@
 /** Warns of lines that are no JSON objects but are sent to a topic with typed columns. Their columns stay empty, so a sum would miss them. */
 import { isUtf8 } from 'node:buffer'
 import { parseMessage } from '../../storage/json/message-json.ts'
+import { braceOpen, skipStrictValue } from '../../storage/values/json/json-syntax.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Client } from './client/client.ts'
 
@@ -56,7 +57,7 @@ export class JsonCheck {
 /** Returns why a line gets no columns, or null. An empty line passes, since it has no values that a query could miss. */
 function faultOf(value: Buffer): string | null {
   if (!isUtf8(value)) return 'not UTF-8'
-  if (value.length === 0) return null
+  if (value.length === 0 || (value[0] === braceOpen && skipStrictValue(value, 0, value.length) === value.length)) return null
   try {
     const isArray = Array.isArray(parseMessage(value.toString()))
     return isArray ? 'a JSON array, which becomes a single record (use --format json to send each element as a record)' : null

@@ -17,8 +17,7 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BY
   let count = 0
   const complete = (end: Buffer): Buffer => {
     const line = begun.length === 0 ? end : Buffer.concat([...begun, end])
-    begun = []
-    begunBytes = 0
+    if (begun.length > 0) [begun, begunBytes] = [[], 0]
     count++
     return line
   }
@@ -27,7 +26,7 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BY
     let start = 0
     for (let end = chunk.indexOf(LF); end !== -1 && begunBytes + end - start <= bytesMax; end = chunk.indexOf(LF, start)) {
       const line = complete(chunk.subarray(start, end))
-      lines.push(line.at(-1) === CR ? line.subarray(0, -1) : line)
+      lines.push(line[line.length - 1] === CR ? line.subarray(0, -1) : line)
       start = end + 1
     }
     if (lines.length > 0) yield lines

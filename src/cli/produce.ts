@@ -1,10 +1,9 @@
 /** `bayou produce`: sends the records of files, or of the standard input as they come. One request is in flight; what arrives meanwhile forms the next. */
-import { isUtf8 } from 'node:buffer'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
-import type { Bytes, NewRecord } from '../http/api/contract/records.ts'
 import { topicSchemasOf } from '../http/api/contract/topic-schemas.ts'
+import type { OutgoingRecord } from '../http/api/kafka/produce.ts'
 import { pairs, repeated, wholeNumber, withChoices } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import type { Client } from './client/client.ts'
@@ -18,7 +17,7 @@ import { Source } from './files/source.ts'
 import type { Cli } from './host.ts'
 import { JsonCheck } from './json-check.ts'
 import type { Entry } from './record-lines.ts'
-import { SchemaCheck, encoded, requiredSchemas } from './schema-input.ts'
+import { SchemaCheck, encoded, encodersOf } from './schema-input.ts'
 import type { Entries } from './schema-input.ts'
 import { onBroker } from './session.ts'
 import type { Session } from './session.ts'
@@ -115,7 +114,7 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
     return null
   })
   const schemas = options.encode === false ? null : await topicSchemasOf(api, topic, detail)
-  const encoding = options.encode === true ? requiredSchemas(topic, schemas!, options.message) : null
+  const encoders = options.encode === true ? await encodersOf(api, topic, schemas!, options.message) : null
   const schemaCheck = options.encode === undefined ? new SchemaCheck(topic, schemas!, text => terminal.warn(text)) : null
   await using cleanup = new AsyncDisposableStack()
   const sources = (paths.length > 0 ? paths : ['-']).map(path => cleanup.use(new Source(path === '-' ? null : path)))
@@ -131,8 +130,8 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
     const { source, unit, warn } = input
     terminal.progress(isTyped ? null : () => `Sent ${sent()}${source.isRepeatable ? ` of ${progressOf(source)}` : ''}`)
     const keyed = withKey(input.entries(), options.key)
-    const check = input.format === 'lines' && options.records !== true && encoding === null ? new JsonCheck(api, topic, warn) : null
-    await sender.send(input, encoding === null ? keyed : encoded(keyed, api, encoding, unit), async entries => {
+    const check = input.format === 'lines' && options.records !== true && encoders === null ? new JsonCheck(api, topic, warn) : null
+    await sender.send(input, encoders === null ? keyed : encoded(keyed, encoders, unit), async entries => {
       schemaCheck?.add(entries, sender.headers)
       await sender.add(entries)
       await check?.add(entries, () => sender.drained())
@@ -152,7 +151,7 @@ class Sender {
   records = 0
   bytes = 0
   /** The headers of all records. */
-  readonly headers: { key: string; value: string }[]
+  readonly headers: OutgoingRecord['headers']
   readonly #api: Client
   readonly #topic: string
   readonly #options: Options
@@ -170,7 +169,7 @@ class Sender {
     this.#api = api
     this.#topic = topic
     this.#options = options
-    this.headers = header.map(([name, value]) => ({ key: name, value }))
+    this.headers = header.map(([name, value]) => ({ key: name, value: Buffer.from(value) }))
     this.#overhead = header.reduce(
       (sum, pair) => sum + HEADER_OVERHEAD + Buffer.byteLength(pair.join('')),
       RECORD_OVERHEAD + Buffer.byteLength(key),
@@ -234,25 +233,21 @@ class Sender {
 
   async #send(lines: readonly Entry[]): Promise<void> {
     const records = lines.map(line => this.#recordOf(line))
-    const result = await this.#api.call('POST /topics/:topic/records', { topic: this.#topic, records })
+    const result = await this.#api.produce(this.#topic, records)
     this.#keylessPartition ??= result.records[records.findIndex(({ key }) => key === null)]?.partition
     this.records += lines.length
     this.#lastLine = lines.at(-1)!.line
     for (const { bytes } of lines) this.bytes += bytes
   }
 
-  #recordOf(line: Entry): NewRecord {
-    const key = Buffer.isBuffer(line.key) ? jsonOf(line.key) : line.key
+  #recordOf(line: Entry): OutgoingRecord {
+    const key = typeof line.key === 'string' ? Buffer.from(line.key) : line.key
     return {
       key,
-      value: line.value && jsonOf(line.value),
+      value: line.value,
       headers: line.headers === undefined ? this.headers : [...line.headers, ...this.headers],
       partition: this.#options.partition ?? line.partition ?? (key === null ? this.#keylessPartition : undefined),
       timestamp: line.timestamp,
     }
   }
-}
-
-function jsonOf(bytes: Buffer): Bytes {
-  return isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') }
 }

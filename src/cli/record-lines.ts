@@ -4,14 +4,14 @@ import { z } from 'zod'
 import { jsonOrUndefined } from '../../storage/json/json-or-undefined.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import { newRecord } from '../http/api/contract/records.ts'
-import type { Bytes } from '../http/api/contract/records.ts'
+import type { OutgoingRecord } from '../http/api/kafka/produce.ts'
 import { bytesOf } from '../http/api/kafka/record-json.ts'
 
 /** A record in the input of `bayou produce`. */
 export interface Entry {
   readonly key: Buffer | string | null
   readonly value: Buffer | null
-  readonly headers?: readonly { readonly key: string; readonly value: Bytes }[]
+  readonly headers?: OutgoingRecord['headers'] | undefined
   readonly timestamp?: number | undefined
   readonly partition?: number | undefined
   /** The size that this entry adds to the reported total of bytes sent. */
@@ -62,10 +62,11 @@ function entryOf(text: string, line: number, keepsPartition: boolean): Entry | s
   if (json === undefined) return 'it is not JSON'
   const { data, error } = recordLine.safeParse(json)
   if (error !== undefined) return `${error.issues[0]!.path.join('.')} ${error.issues[0]!.message}`.trim()
-  const { headers, timestamp, partition } = data
+  const { timestamp, partition } = data
+  const headers = data.headers.map(header => ({ key: header.key, value: bytesOf(header.value) }))
   const [key, value] = [bytesOf(data.key), bytesOf(data.value)]
   const bytes = headers.reduce(
-    (sum, header) => sum + Buffer.byteLength(header.key) + (bytesOf(header.value)?.length ?? 0),
+    (sum, header) => sum + Buffer.byteLength(header.key) + (header.value?.length ?? 0),
     (key?.length ?? 0) + (value?.length ?? 0),
   )
   return {

@@ -2,17 +2,17 @@
 import { isUtf8 } from 'node:buffer'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Api } from '../http/api/contract/routes.ts'
-import { ENCODED_TEXTS_MAX } from '../http/api/contract/schemas.ts'
 import { isUnencoded } from '../http/api/contract/topic-schemas.ts'
 import type { TopicSchema, TopicSchemas } from '../http/api/contract/topic-schemas.ts'
+import { withOwnImportsResolved } from '../runtime/own-imports.ts'
 import type { Entry } from './record-lines.ts'
 
 type Side = 'key' | 'value'
 export type Entries = AsyncIterable<readonly Entry[]>
+/** Each throws ApiError. `unit` is what `Entry.line` counts. */
+type Encoders = Readonly<Record<Side, (entry: Entry, unit: string) => Entry['value']>>
 
 const sides: readonly Side[] = ['key', 'value']
-/** A request stays within the limits of the HTTP API even if JSON escapes every byte. */
-const REQUEST_BYTES = 1_000_000
 const INSPECTED_BYTES = 100
 
 /** Warns once for keys and once for values. */
@@ -46,8 +46,9 @@ export class SchemaCheck {
   }
 }
 
-/** Returns the schemas for `--encode`, with the Protobuf message that the user has named. Throws ApiError if there are none. */
-export function requiredSchemas(topic: string, { key, value, failure }: TopicSchemas, message: string | undefined): TopicSchemas {
+/** For `--encode`. `message` is the Protobuf message that the user has named. Throws ApiError if the topic has no schema. */
+export async function encodersOf(api: Api, topic: string, schemas: TopicSchemas, message: string | undefined): Promise<Encoders> {
+  const { key, value, failure } = schemas
   if (failure !== null) throw failure
   if (key === null && value === null)
     throw new ApiError(
@@ -56,46 +57,34 @@ export function requiredSchemas(topic: string, { key, value, failure }: TopicSch
       `no schema was found for the topic ${topic}`,
       `Register one under the subject ${topic}-value.`,
     )
-  return { key, value: value && { ...value, encoding: { ...value.encoding, message: message ?? value.encoding.message } }, failure }
-}
-
-/** Throws ApiError at an entry that does not fit, after it has yielded those before. `unit` is what `Entry.line` counts. */
-export function encoded(input: Entries, api: Api, schemas: TopicSchemas, unit: string): Entries {
-  return sides.reduce((entries, side) => (schemas[side] === null ? entries : encodedSide(entries, api, side, schemas[side], unit)), input)
-}
-
-async function* encodedSide(input: Entries, api: Api, side: Side, { title, encoding }: TopicSchema, unit: string): Entries {
-  for await (const entries of input) {
-    for (let at = 0; at < entries.length;) {
-      const texts = firstTexts(entries.slice(at, at + ENCODED_TEXTS_MAX), side)
-      const { values, error } =
-        texts.length > 0
-          ? await api.call('POST /schemas/:schema/encodings', { ...encoding, texts })
-          : { values: [], error: entries[at]![side] === null ? null : 'it is not UTF-8' }
-      const done: Entry[] = []
-      for (let used = 0; at < entries.length && (used < values.length || entries[at]![side] === null); at++) {
-        const entry = entries[at]!
-        const content = entry[side] === null ? null : Buffer.from(values[used++]!.base64, 'base64')
-        const changed = { ...entry, [side]: content }
-        done.push({ ...changed, bytes: Buffer.byteLength(changed.key ?? '') + (changed.value?.length ?? 0) })
-      }
-      yield done
-      if (error === null) continue
-      const message = `the ${side} of ${unit} ${entries[at]!.line} does not match ${title}: ${error}`
-      throw new ApiError(400, 'INVALID_RECORD', message, `Only the ${unit}s before it were sent.`)
+  const { encoderOf } = await withOwnImportsResolved(() => import('../http/api/display/encode-values.ts'))
+  const ofSide = async (side: Side, named?: string): Promise<Encoders[Side]> => {
+    if (schemas[side] === null) return ({ [side]: content }) => (typeof content === 'string' ? Buffer.from(content) : content)
+    const { title, encoding } = schemas[side]
+    const schema = await api.call('GET /schemas/:schema/source', { schema: encoding.schema })
+    const encode = encoderOf(schema, { ...encoding, message: named ?? encoding.message })
+    return ({ [side]: content, line }, unit) => {
+      const result =
+        content === null ? null : typeof content === 'string' || isUtf8(content) ? encode(content.toString()) : 'it is not UTF-8'
+      if (typeof result !== 'string') return result
+      const problem = `the ${side} of ${unit} ${line} does not match ${title}: ${result}`
+      throw new ApiError(400, 'INVALID_RECORD', problem, `Only the ${unit}s before it were sent.`)
     }
   }
+  return { key: await ofSide('key'), value: await ofSide('value', message) }
 }
 
-/** Returns the texts for one request. They end before bytes that are not UTF-8. */
-function firstTexts(entries: readonly Entry[], side: Side): string[] {
-  const texts: string[] = []
-  let bytes = 0
-  for (const { [side]: content } of entries) {
-    if (content === null) continue
-    bytes += Buffer.byteLength(content)
-    if ((bytes > REQUEST_BYTES && texts.length > 0) || (typeof content !== 'string' && !isUtf8(content))) break
-    texts.push(content.toString())
+/** Throws ApiError at an entry that does not fit, after it has yielded those before. */
+export async function* encoded(input: Entries, encoders: Encoders, unit: string): Entries {
+  for await (const entries of input) {
+    const done: Entry[] = []
+    try {
+      for (const entry of entries) {
+        const [key, value] = [encoders.key(entry, unit), encoders.value(entry, unit)]
+        done.push({ ...entry, key, value, bytes: (key?.length ?? 0) + (value?.length ?? 0) })
+      }
+    } finally {
+      yield done
+    }
   }
-  return texts
 }

@@ -19,6 +19,8 @@ export function withoutPasswords(text: string): string {
 
 /** Escapes control characters as `printable` does, but hides no passwords. For data, which must be shown in full. */
 export function withoutControls(text: string): string {
+  // A search is several times quicker than a replacement that finds nothing.
+  if (text.search(unprintable) === -1) return text
   return text.replaceAll(unprintable, character => `\\u${character.codePointAt(0)!.toString(16).padStart(4, '0')}`)
 }
 

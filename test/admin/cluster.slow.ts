@@ -7,9 +7,9 @@ import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-grou
 import { ShareGroupHeartbeat } from '../../protocol/messages/76-share-group-heartbeat.ts'
 import { StreamsGroupHeartbeat } from '../../protocol/messages/88-streams-group-heartbeat.ts'
 import type { Input } from '../../src/http/api/contract/routes.ts'
-import { kafkaApi } from '../../src/http/api/kafka/api.ts'
+import { kafkaApi, operationOf } from '../../src/cli/client/kafka-api.ts'
+import { kafkaOperations } from '../../src/http/api/kafka/api.ts'
 import { ownSoftware } from '../../src/server/own-software.ts'
-import { realEnv } from '../../src/runtime/real-env.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'
 import { output } from '../cli/support.ts'
@@ -204,11 +204,10 @@ test('groups of all four kinds show their members and assignments, and are not r
 })
 
 test('the same operations work over a Kafka connection to any broker', async () => {
-  const overKafka = kafkaApi(async () => {
-    const client = await other.connect()
-    await client.send(ApiVersions, 3, { clientSoftwareName: ownSoftware, clientSoftwareVersion: '1' })
-    return client
-  }, realEnv)
+  for (const [key, operation] of Object.entries(kafkaOperations)) assert.equal(await operationOf(key as never), operation, key)
+  const client = await other.connect()
+  await client.send(ApiVersions, 3, { clientSoftwareName: ownSoftware, clientSoftwareVersion: '1' })
+  const overKafka = kafkaApi(client)
   const topic = 'over-kafka'
   await cluster.createTopic(topic, coordinator)
   await produce(overKafka, topic, ['a'])

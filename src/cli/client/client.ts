@@ -2,15 +2,25 @@
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import type { Overview } from '../../http/api/contract/cluster.ts'
 import { httpClient } from '../../http/api/contract/http-client.ts'
-import type { Api, RouteKey } from '../../http/api/contract/routes.ts'
+import type { Api, Input, Output, RouteKey } from '../../http/api/contract/routes.ts'
 import type { LagCause } from '../../http/api/contract/groups.ts'
-import { kafkaApi, kafkaOperations } from '../../http/api/kafka/api.ts'
-import { DisplayThread } from '../../http/api/display/display-thread.ts'
+import type { FollowEvent } from '../../http/api/kafka/follow.ts'
+import { checkedInput } from '../../http/api/kafka/input.ts'
+import type { OutgoingRecord } from '../../http/api/kafka/produce.ts'
+import { bytesOf, jsonOf, withContent } from '../../http/api/kafka/record-json.ts'
+import type * as DecodeValues from '../../http/api/display/decode-values.ts'
+import type { Decoding } from '../../http/api/display/record-decoder.ts'
 import type { SchemaSources } from '../../http/api/display/schema-finder.ts'
+import { withOwnImportsResolved } from '../../runtime/own-imports.ts'
 import { realEnv } from '../../runtime/real-env.ts'
 import { fetchOf } from './http.ts'
+import { contextOf, kafkaApi, operationOf } from './kafka-api.ts'
 import { KafkaSession } from './kafka-session.ts'
 import type { Target } from './target.ts'
+
+const FOLLOW = 'GET /topics/:topic/records/follow'
+const PRODUCE = 'POST /topics/:topic/records'
+export type FollowInput = Omit<Input<typeof FOLLOW>, 'truncate'>
 
 /** Runs one operation at a time. */
 export interface Client extends Api, Disposable {
@@ -20,6 +30,9 @@ export interface Client extends Api, Disposable {
   overview(): Promise<Overview | null>
   /** Why a group is behind, which only the HTTP port tells. Undefined if there is none, or if the request fails there. */
   lagCauses(group: string): Promise<LagCause[] | undefined>
+  /** These two routes, with bytes in place of JSON. Over the Kafka port the bytes are never converted. */
+  follow(input: FollowInput, signal: AbortSignal): AsyncGenerator<FollowEvent<Buffer>>
+  produce(topic: string, records: readonly OutgoingRecord[]): Promise<Output<typeof PRODUCE>>
   /** For paths outside of the API. */
   fetch(path: string, init?: RequestInit): Promise<Response>
 }
@@ -27,7 +40,6 @@ export interface Client extends Api, Disposable {
 /** Connects on first use. */
 export function clientOf(target: Target): Client {
   const session = target.kafka && new KafkaSession(target.kafka)
-  const thread = new DisplayThread(realEnv.clock)
   const sources: SchemaSources = {
     subjectOf: topic => httpClient(overHttp()).call('GET /topics/:topic/subject', { topic }),
     subjectsOf: async ({ id, guid }) =>
@@ -40,21 +52,25 @@ export function clientOf(target: Target): Client {
           throw error
         }),
   }
-  const overKafka = session && kafkaApi(async () => session, realEnv, { thread, sources })
+  let decoder: Promise<typeof DecodeValues> | undefined
+  const decoding: Decoding = {
+    sources,
+    decode: async (values, options) =>
+      (await (decoder ??= withOwnImportsResolved(() => import('../../http/api/display/decode-values.ts')))).decodeValues(values, options),
+  }
+  const overKafka = session && kafkaApi(session, decoding)
   const http = target.http && { url: target.http.url, fetch: fetchOf(target.http) }
   const overHttp = (): NonNullable<typeof http> => {
     if (http !== null) return http
     const hint = 'Set --url or BAYOU_URL to the HTTP address, such as http://host:9644.'
     throw new ApiError(501, 'NEEDS_HTTP', "this command requires a broker's HTTP port", hint)
   }
-  const apiFor = (key: RouteKey): Api => {
-    if (overKafka !== null && key in kafkaOperations) return overKafka
-    return httpClient(overHttp())
-  }
+  const apiFor = async (key: RouteKey): Promise<Api> =>
+    overKafka !== null && (await operationOf(key)) !== undefined ? overKafka : httpClient(overHttp())
   return {
     async overview() {
       try {
-        return await apiFor('GET /overview').call('GET /overview', {})
+        return await httpClient(overHttp()).call('GET /overview', {})
       } catch (error) {
         if (error instanceof ApiError && (session !== null || error.status === 403)) return null
         throw error
@@ -68,12 +84,26 @@ export function clientOf(target: Target): Client {
         throw error
       }
     },
-    fetch: async (path, init) => await overHttp().fetch(overHttp().url + path, init),
-    call: async (key, input, signal) => await apiFor(key).call(key, input, signal),
-    stream: (key, input, signal) => apiFor(key).stream(key, input, signal),
-    [Symbol.dispose]() {
-      session?.close()
-      void thread.close()
+    async *follow(input, signal) {
+      if (session !== null) {
+        const { followRecords } = await withOwnImportsResolved(() => import('../../http/api/kafka/follow.ts'))
+        return yield* followRecords(await checkedInput(FOLLOW, input, realEnv.clock), contextOf(session, decoding, signal), bytes => bytes)
+      }
+      for await (const event of httpClient(overHttp()).stream(FOLLOW, input, signal))
+        yield { ...event, records: event.records.map(record => withContent(record, bytesOf)) }
     },
+    async produce(topic, records) {
+      if (session !== null) {
+        const { sendRecords } = await withOwnImportsResolved(() => import('../../http/api/kafka/produce.ts'))
+        return await sendRecords(topic, records, contextOf(session, null, new AbortController().signal))
+      }
+      return await httpClient(overHttp()).call(PRODUCE, { topic, records: records.map(record => withContent(record, jsonOf)) })
+    },
+    fetch: async (path, init) => await overHttp().fetch(overHttp().url + path, init),
+    call: async (key, input, signal) => await (await apiFor(key)).call(key, input, signal),
+    async *stream(key, input, signal) {
+      yield* (await apiFor(key)).stream(key, input, signal)
+    },
+    [Symbol.dispose]: () => session?.close(),
   }
 }

@@ -137,6 +137,7 @@ async function* withColumns(input: Entries, { keyColumn, timestampColumn }: Inpu
     if (field !== null && typeof field !== 'string' && typeof field !== 'number' && typeof field !== 'boolean')
       throw invalid(`${place} has no text or number in the column ${keyColumn}`, `Available columns: ${Object.keys(object).join(', ')}`)
     const key = field === null ? null : String(field)
+    if (key?.isWellFormed() === false) throw invalid(`${place} has no valid Unicode in the column ${keyColumn}`)
     return { ...entry, key, timestamp, bytes: entry.bytes + Buffer.byteLength(key ?? '') }
   }
   for await (const entries of input) yield entries.map(completed)

@@ -1,9 +1,10 @@
 /** What `consume` and `copy` share: the options that select records, and the stream of those records. */
 import type { Command } from 'commander'
 import type { ApiError } from '../../http/api/contract/api-error.ts'
-import type { Input, Output } from '../../http/api/contract/routes.ts'
+import type { FollowEvent } from '../../http/api/kafka/follow.ts'
 import { position, wholeNumber } from '../arguments.ts'
 import type { Position } from '../arguments.ts'
+import type { FollowInput as Request } from '../client/client.ts'
 import { usageError } from '../failure.ts'
 import type { Session } from '../session.ts'
 import { timeText } from '../terminal/units.ts'
@@ -19,9 +20,7 @@ export interface ReadingOptions {
   readonly uncommitted?: boolean
 }
 
-const FOLLOW = 'GET /topics/:topic/records/follow'
-type Request = Input<typeof FOLLOW>
-export type ReadEvent = Output<typeof FOLLOW>
+export type ReadEvent = FollowEvent<Buffer>
 
 export interface Reading {
   /** Ends at the end of the selection, or when `signal` aborts. It survives the restart of a broker. */
@@ -125,7 +124,7 @@ async function* eventsOf(
   signal.addEventListener('abort', () => api[Symbol.dispose]())
   while (limit !== 0 && !signal.aborted) {
     try {
-      for await (const event of api.stream(FOLLOW, { ...request, ...start, limit }, signal)) {
+      for await (const event of api.follow({ ...request, ...start, limit }, signal)) {
         if (signal.aborted) return
         yield event
         limit &&= limit - event.records.length

@@ -2,7 +2,7 @@
 import { isNumberType, valueText } from '../../http/api/contract/sql-text.ts'
 import type { SqlResult } from '../../http/api/contract/sql.ts'
 import { withoutControls } from '../../config/printable.ts'
-import type { Style, Terminal } from '../terminal/terminal.ts'
+import type { Terminal } from '../terminal/terminal.ts'
 import { truncated, widthOf } from '../terminal/text-width.ts'
 
 const GAP = '  '
@@ -16,15 +16,17 @@ export function printResult(terminal: Terminal, { columns, rows }: SqlResult): b
   const isNumeric = columns.map(({ type }) => isNumberType(type))
   const values = [columns.map(({ name }) => name), ...rows]
   const texts = values.map(row => row.map(textOf))
-  const needed = columns.map((_, at) => texts.reduce((most, row) => Math.max(most, widthOf(row[at]!)), 0))
+  const measured = texts.map(row => row.map(widthOf))
+  const needed = columns.map((_, at) => measured.reduce((most, row) => Math.max(most, row[at]!), 0))
   const widths = fitted(needed, isNumeric, (terminal.streams.stdout.columns || 80) - GAP.length * (columns.length - 1))
-  const cellOf = (value: unknown, whole: string, at: number, style: Style | null): string => {
-    const text = truncated(whole, widths[at]!)
-    const space = ' '.repeat(widths[at]! - widthOf(text))
-    const cell = terminal.styled(value === null ? { text, style: 'dim' } : style === null ? text : { text, style })
+  const cellOf = (whole: string, line: number, at: number): string => {
+    const fits = measured[line]![at]! <= widths[at]!
+    const text = fits ? whole : truncated(whole, widths[at]!)
+    const space = ' '.repeat(widths[at]! - (fits ? measured[line]![at]! : widthOf(text)))
+    const cell = line === 0 || values[line]![at] === null ? terminal.styled({ text, style: line === 0 ? 'bold' : 'dim' }) : text
     return isNumeric[at] === true ? space + cell : cell + (at === columns.length - 1 ? '' : space)
   }
-  const lines = texts.map((row, line) => row.map((text, at) => cellOf(values[line]![at], text, at, line === 0 ? 'bold' : null)).join(GAP))
+  const lines = texts.map((row, line) => row.map((text, at) => cellOf(text, line, at)).join(GAP))
   void terminal.write(`${lines.join('\n')}\n`)
   return widths.some((width, at) => width < needed[at]!)
 }

@@ -1,10 +1,11 @@
-/** The columns that text takes on a terminal. The libraries take longer to load than most commands run, so plain ASCII does without them. */
+/** The columns that text takes on a terminal. The libraries take longer to load than most commands run, so the most common alphabets do without them. */
 import { createRequire } from 'node:module'
 import type * as CliTruncate from 'cli-truncate'
 import type * as StringWidth from 'string-width'
 
 const require = createRequire(import.meta.url)
-const PLAIN = /^[ -~]*$/
+/** Each takes one column: ASCII, Latin, Greek and Cyrillic letters, and the ellipsis. */
+const PLAIN = /^[ -~\u00C0-\u024F\u0391-\u03A1\u03A3-\u0481…]*$/
 let stringWidth: typeof StringWidth.default | undefined
 let cliTruncate: typeof CliTruncate.default | undefined
 
@@ -13,9 +14,8 @@ export function widthOf(text: string): number {
   return (stringWidth ??= (require('string-width') as typeof StringWidth).default)(text)
 }
 
-/** Returns the text, or its beginning with an ellipsis. */
+/** Returns the beginning of a text that is wider than `width`, with an ellipsis. */
 export function truncated(text: string, width: number): string {
-  if (widthOf(text) <= width) return text
   if (PLAIN.test(text)) return `${text.slice(0, width - 1)}…`
   return (cliTruncate ??= (require('cli-truncate') as typeof CliTruncate).default)(text, width)
 }

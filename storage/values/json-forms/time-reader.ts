@@ -8,14 +8,18 @@ import type { Time } from './times.ts'
 
 export type TimeKind = 'date' | 'timestamp' | 'local' | null
 
+/** Longer than any time with its zone. */
+const textBytes = new Uint8Array(128)
+
 /**
  * Parses the text into `time`, and returns its kind. A `local` time has no zone, and is taken as UTC. A leap second becomes the following
  * second.
  */
 export function parseTime(text: string, time: Time): TimeKind {
-  const bytes = Buffer.from(text)
-  const found = readTime(bytes, 0, bytes.length, time)
-  return timeText.end === bytes.length ? found : null
+  if (text.length > textBytes.length) return null
+  for (let at = 0; at < text.length; at++) textBytes[at] = Math.min(text.charCodeAt(at), 0xff)
+  const found = readTime(textBytes, 0, text.length, time)
+  return timeText.end === text.length ? found : null
 }
 
 /** How the last time was written: where its text ends, and its proof (`proofs.ts`). */

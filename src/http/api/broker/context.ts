@@ -5,14 +5,13 @@ import type { Principal } from '../../../security/principal.ts'
 import { Caller } from '../../gate/caller.ts'
 import type { CallerParts } from '../../gate/caller.ts'
 import { unrestricted } from '../../gate/permission.ts'
-import type { Decoding } from '../display/record-decoder.ts'
 import type { Context } from '../kafka/calls.ts'
 import type { AdminParts } from './parts.ts'
 import { decodingOf } from './registry-reader.ts'
 
 export interface BrokerContext extends Context {
   readonly kafka: LocalConnection
-  readonly decoding: Decoding
+  readonly decoding: ReturnType<typeof decodingOf>
   readonly parts: AdminParts
   readonly caller: Caller
 }

@@ -6,6 +6,7 @@ import type { ResolvedSchema } from '../../../../storage/schemas/schema-lookup.t
 import type { Caller } from '../../gate/caller.ts'
 import { ApiError } from '../contract/api-error.ts'
 import { schemaType } from '../contract/schemas.ts'
+import type { DisplayThread } from '../display/display-thread.ts'
 import type { Decoding } from '../display/record-decoder.ts'
 import type { AdminParts } from './parts.ts'
 
@@ -44,9 +45,14 @@ export function isId(key: string): boolean {
 }
 
 /** Returns what decodes records for a caller. It checks no ACLs: a client that may read records may read their schemas. */
-export function decodingOf(parts: AdminParts, { holder }: Caller, signal: AbortSignal): Decoding {
+export function decodingOf(
+  parts: AdminParts,
+  { holder }: Caller,
+  signal: AbortSignal,
+): Decoding & { readonly thread: Pick<DisplayThread, 'run'> } {
   return {
     thread: { run: (name, ...input) => parts.slots.display.run(holder, () => parts.display.run(name, ...input), signal) },
+    decode: (values, options) => parts.slots.display.run(holder, () => parts.display.decode(values, options), signal),
     sources: {
       schemaOf: key => resolve(parts, key),
       subjectOf: topic => subjectOf(parts, topic),

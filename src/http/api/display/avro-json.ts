@@ -1,104 +1,135 @@
 /** Prints an Avro value as plain JSON: numbers with all their digits, times in ISO 8601, bytes in Base64. */
-import type { AvroType } from '../../../../storage/schemas/formats/avro/avro-types.ts'
+import type { AvroRecord, AvroType } from '../../../../storage/schemas/formats/avro/avro-types.ts'
 import { isBareBytes, labelOf } from '../../../../storage/schemas/formats/avro/avro-types.ts'
 import { guidOf } from '../../../../storage/schemas/schema-lookup.ts'
 import { WireInput, malformed, overLimit, valueLimits } from '../../../../storage/values/layout/wire-input.ts'
 import type { JsonOutput } from './json-output.ts'
 
+interface Field {
+  /** What is printed before its value. */
+  readonly label: string
+  readonly type: AvroType
+}
+
+const booleans = ['false', 'true']
 const fractionDigits: Readonly<Record<string, number>> = { millis: 3, micros: 6, nanos: 9 }
 const DAY_SECONDS = 86_400n
 
-/** Throws `malformed` unless the bytes are exactly one value of the type. */
-export function printAvroValue(root: AvroType, bytes: Buffer, output: JsonOutput): void {
-  if (isBareBytes(root)) return output.bytes(bytes)
-  const input = new WireInput()
-  input.open(bytes, 0, bytes.length)
+export class AvroPrinter {
+  readonly #input = new WireInput()
+  readonly #output: JsonOutput
 
-  const long = (): bigint => {
-    const low = input.zigzag()
-    return input.high === low >> 31 ? BigInt(low) : (BigInt(input.high) << 32n) | BigInt(low >>> 0)
-  }
-  const int = (): number => {
-    const low = input.zigzag()
-    if (input.high !== low >> 31) throw malformed
-    return low
-  }
-  const text = (): string => bytes.toString('utf8', input.takeText(int()), input.at)
-
-  const items = (visit: (index: number) => void): void => {
-    for (let index = 0, count = int(); count !== 0; count = int()) {
-      // A negative count is followed by the size of the block.
-      if (count < 0) long()
-      input.spend(Math.abs(count))
-      for (const end = index + Math.abs(count); index < end; index++) visit(index)
-    }
+  constructor(output: JsonOutput) {
+    this.#output = output
   }
 
-  const print = (type: AvroType, depth: number): void => {
+  /** Throws `malformed` unless the bytes from `start` on are exactly one value of the type. */
+  print(root: AvroType, bytes: Buffer, start: number): void {
+    if (isBareBytes(root)) return this.#output.bytes(bytes.subarray(start))
+    this.#input.open(bytes, start, bytes.length)
+    this.#value(root, bytes, 0)
+    if (this.#input.at !== bytes.length) throw malformed
+  }
+
+  #value(type: AvroType, bytes: Buffer, depth: number): void {
     if (depth > valueLimits.depth) throw overLimit
+    const input = this.#input
+    const output = this.#output
     switch (type.kind) {
+      case 'string':
+        return this.#text(bytes)
       case 'null':
         return output.add('null')
       case 'boolean':
-        return output.add(chosen(['false', 'true'], bytes[input.take(1)]!))
+        return output.add(chosen(booleans, bytes[input.take(1)]!))
       case 'int':
       case 'long': {
-        const value = type.kind === 'int' ? BigInt(int()) : long()
-        const time = timeOf(value, type.json['logicalType'])
+        const value = type.kind === 'int' ? this.#int() : this.#long()
+        const { logicalType } = type.json
+        const time = typeof logicalType === 'string' ? timeOf(BigInt(value), logicalType) : null
         return output.add(time === null ? String(value) : `"${time}"`)
       }
       case 'float':
         return output.float(bytes.readFloatLE(input.take(4)))
       case 'double':
         return output.double(bytes.readDoubleLE(input.take(8)))
-      case 'string':
-        return output.string(text())
       case 'bytes':
       case 'fixed': {
-        const data = bytes.subarray(input.take(type.kind === 'fixed' ? type.size : int()), input.at)
+        const data = bytes.subarray(input.take(type.kind === 'fixed' ? type.size : this.#int()), input.at)
         const { logicalType, scale = 0 } = type.json
         if (logicalType === 'decimal' && output.decimal(data, scale)) return
         return logicalType === 'uuid' && data.length === 16 ? output.string(guidOf(data)) : output.bytes(data)
       }
       case 'enum':
-        return output.string(chosen(symbolsOf(type.symbols), int()))
+        return output.string(chosen(symbolsOf(type.symbols), this.#int()))
       case 'array':
-        output.add('[')
-        items(index => {
-          if (index > 0) output.add(',')
-          print(type.element, depth + 1)
-        })
-        return output.add(']')
       case 'map':
+        return this.#items(type.element, type.kind === 'map', bytes, depth + 1)
+      case 'record':
         output.add('{')
-        items(index => {
-          output.name(text(), index)
-          print(type.element, depth + 1)
-        })
-        return output.add('}')
-      case 'record': {
-        output.add('{')
-        let index = 0
-        for (const field of type.fields.values()) {
-          output.name(field.name, index++)
-          print(field.type, depth + 1)
+        for (const field of fieldsOf(type)) {
+          output.add(field.label)
+          this.#value(field.type, bytes, depth + 1)
         }
         return output.add('}')
-      }
-      case 'union': {
-        const branch = chosen(type.branches, int())
-        // If a union has several record types, the fields alone do not identify the branch, so the value is wrapped in the branch's name.
-        if (branch.kind !== 'record' || !type.branches.some(other => other.kind === 'record' && other !== branch))
-          return print(branch, depth)
-        output.add(`{${JSON.stringify(labelOf(branch))}:`)
-        print(branch, depth)
-        return output.add('}')
-      }
+      case 'union':
+        return this.#branch(type.branches, bytes, depth)
     }
   }
 
-  print(root, 0)
-  if (input.at !== input.end) throw malformed
+  #branch(branches: readonly AvroType[], bytes: Buffer, depth: number): void {
+    const branch = chosen(branches, this.#int())
+    // If a union has several record types, the fields alone do not identify the branch, so the value is wrapped in the branch's name.
+    const isWrapped = branch.kind === 'record' && branches.some(other => other.kind === 'record' && other !== branch)
+    if (isWrapped) this.#output.add(`{${JSON.stringify(labelOf(branch))}:`)
+    this.#value(branch, bytes, depth)
+    if (isWrapped) this.#output.add('}')
+  }
+
+  #items(element: AvroType, isMap: boolean, bytes: Buffer, depth: number): void {
+    const output = this.#output
+    output.add(isMap ? '{' : '[')
+    for (let index = 0, count = this.#int(); count !== 0; count = this.#int()) {
+      // A negative count is followed by the size of the block.
+      if (count < 0) this.#long()
+      this.#input.spend(Math.abs(count))
+      for (const end = index + Math.abs(count); index < end; index++) {
+        if (index > 0) output.add(',')
+        if (isMap) {
+          this.#text(bytes)
+          output.add(':')
+        }
+        this.#value(element, bytes, depth)
+      }
+    }
+    output.add(isMap ? '}' : ']')
+  }
+
+  #text(bytes: Buffer): void {
+    this.#output.quoted(bytes, this.#input.take(this.#int()), this.#input.at)
+  }
+
+  #long(): bigint | number {
+    const low = this.#input.zigzag()
+    const { high } = this.#input
+    return high === low >> 31 ? low : (BigInt(high) << 32n) | BigInt(low >>> 0)
+  }
+
+  #int(): number {
+    const value = this.#long()
+    if (typeof value !== 'number') throw malformed
+    return value
+  }
+}
+
+const fieldLists = new WeakMap<AvroRecord, readonly Field[]>()
+
+function fieldsOf(record: AvroRecord): readonly Field[] {
+  return fieldLists.get(record) ?? fieldLists.set(record, Array.from(record.fields.values(), fieldOf)).get(record)!
+}
+
+function fieldOf({ name, type }: { readonly name: string; readonly type: AvroType }, index: number): Field {
+  return { label: `${index === 0 ? '' : ','}${JSON.stringify(name)}:`, type }
 }
 
 function chosen<T>(choices: readonly T[], index: number): T {
@@ -115,8 +146,7 @@ function symbolsOf(symbols: ReadonlySet<string>): readonly string[] {
 }
 
 /** Null if the logical type is no time, or the value is not within the years 0 to 9999. */
-function timeOf(value: bigint, logicalType: unknown): string | null {
-  if (typeof logicalType !== 'string') return null
+function timeOf(value: bigint, logicalType: string): string | null {
   if (logicalType === 'date') return secondOf(value * DAY_SECONDS)?.slice(0, 10) ?? null
   const [, kind, unit = ''] = /^(time|timestamp|local-timestamp)-(millis|micros|nanos)$/.exec(logicalType) ?? []
   const digits = fractionDigits[unit]

@@ -1,16 +1,15 @@
-/** Turns keys and values into JSON. This code runs in the display thread. */
+/** Turns keys and values into JSON. A broker runs this in its display thread. */
 import { isUtf8 } from 'node:buffer'
 import { parseMessage, replaceNonFinite } from '../../../../storage/json/message-json.ts'
-import { Interrupted, runWithin } from '../../../../storage/threads/interruptible.ts'
+import { Interrupted } from '../../../../storage/threads/interruptible.ts'
 import { parseAvro } from '../../../../storage/schemas/formats/avro/avro-types.ts'
 import { loadProto } from '../../../../storage/schemas/formats/protobuf/proto-files.ts'
-import { schemaLimits } from '../../../../storage/schemas/refusal.ts'
 import type { SchemaSource } from '../../../../storage/schemas/schema-lookup.ts'
 import { malformed, overLimit } from '../../../../storage/values/layout/wire-input.ts'
 import { readIndexes } from '../../../../storage/values/schema/schema-ids.ts'
 import { asBuffer } from '../kafka/record-json.ts'
 import { matcherOf } from '../kafka/text-matcher.ts'
-import { printAvroValue } from './avro-json.ts'
+import { AvroPrinter } from './avro-json.ts'
 import { JsonOutput } from './json-output.ts'
 import { messageAt, messageNamed, printProtobufValue } from './protobuf-json.ts'
 
@@ -44,30 +43,37 @@ export type Outcome =
 export interface Decodings {
   /** The outcomes of the first values of the job: at least one, but not necessarily all. */
   readonly outcomes: readonly Outcome[]
-  /** The number of characters printed, including failed attempts. Infinity after an interruption. */
+  /** The number of bytes printed, including failed attempts. Infinity after an interruption. */
   readonly work: number
 }
 
-type Printer = (bytes: Buffer, attempt: Attempt, output: JsonOutput) => void
+type Printer = (bytes: Buffer, attempt: Attempt, output: JsonOutput, avro: AvroPrinter) => void
 
-/** A job returns after printing this many characters, so that the jobs of other requests get their turn. */
+/** A job returns after printing this many bytes, so that the jobs of other requests get their turn. */
 const JOB_WORK = 2 * 1024 * 1024
 const CACHED_LENGTH_MAX = 4 * 1024 * 1024
 
-export function decodeValues(values: readonly Encoded[], { truncate = Infinity, search }: DecodeOptions): Decodings {
+/** `within` runs the work, and may throw Interrupted. */
+export function decodeValues(
+  values: readonly Encoded[],
+  { truncate = Infinity, search }: DecodeOptions,
+  within = (task: () => void): void => task(),
+): Decodings {
   const contains = search && matcherOf(search.text, search.matchCase)
-  const printers = new Map<SchemaSource, Printer>()
+  const output = new JsonOutput()
+  const avro = new AvroPrinter(output)
   const outcomes: Outcome[] = []
   let work = 0
 
   const outcomeOf = ({ bytes, attempts }: Encoded): Outcome => {
     let first: string | undefined
-    for (const [index, attempt] of attempts.entries()) {
-      const { source, start } = attempt
-      const output = new JsonOutput()
+    for (let index = 0; index < attempts.length; index++) {
+      const attempt = attempts[index]!
+      const { source } = attempt
+      output.clear()
       try {
-        if (!printers.has(source)) printers.set(source, cachedPrinter(source))
-        printers.get(source)!(asBuffer(bytes).subarray(start), attempt, output)
+        const print = printers.get(source) ?? printers.set(source, cachedPrinter(source)).get(source)!
+        print(asBuffer(bytes), attempt, output, avro)
         const { text } = output
         const data = contains && Buffer.from(text)
         const isHit = data !== undefined && contains!(data, 0, data.length)
@@ -83,7 +89,7 @@ export function decodeValues(values: readonly Encoded[], { truncate = Infinity, 
   }
 
   try {
-    runWithin(schemaLimits.jobMs, () => {
+    within(() => {
       for (const value of values) if (work < JOB_WORK) outcomes.push(outcomeOf(value))
     })
     return { outcomes, work }
@@ -100,6 +106,7 @@ function reasonOf(error: unknown): string {
     : (error as Error).message
 }
 
+const printers = new WeakMap<SchemaSource, Printer>()
 const cache = new Map<string, Printer>()
 let cachedLength = 0
 
@@ -125,13 +132,14 @@ function cachedPrinter(source: SchemaSource): Printer {
 }
 
 function printerOf(source: SchemaSource): Printer {
-  if (source.type === 'JSON') return (bytes, _, output) => output.add(oneLineOf(bytes))
+  if (source.type === 'JSON') return (bytes, { start }, output) => output.add(oneLineOf(bytes.subarray(start)))
   if (source.type === 'AVRO') {
     const { root } = parseAvro(source)
-    return (bytes, _, output) => printAvroValue(root, bytes, output)
+    return (bytes, { start }, _, avro) => avro.print(root, bytes, start)
   }
   const schema = loadProto(source)
-  return (bytes, { indexes, message }, output) => {
+  return (all, { start, indexes, message }, output) => {
+    const bytes = all.subarray(start)
     const indexed = indexes === 'prefix' ? bytes : (indexes ?? new Uint8Array())
     const path: number[] = []
     const end = readIndexes(indexed, 0, indexed.length, path)

@@ -2,7 +2,8 @@
  * The thread that decodes records and compares schemas. It is separate from the registry's threads, so that readers never delay producers.
  */
 import type { Clock } from '../../../../storage/env.ts'
-import { JobThread } from '../../../../storage/threads/job-thread.ts'
+import { JobThread, isOutOfMemory } from '../../../../storage/threads/job-thread.ts'
+import type { DecodeOptions, Decodings, Encoded } from './decode-values.ts'
 import type { DisplayJob, DisplayOperations } from './display-operations.ts'
 
 const HEAP_MIB_MAX = 256
@@ -19,6 +20,22 @@ export class DisplayThread {
     ...input: Parameters<DisplayOperations[Name]>
   ): Promise<ReturnType<DisplayOperations[Name]>> {
     return this.#thread.run({ name, input }) as Promise<ReturnType<DisplayOperations[Name]>>
+  }
+
+  async decode(job: readonly Encoded[], options: DecodeOptions): Promise<Decodings> {
+    // Views of one buffer are copied to the thread much faster than a separate buffer for each value.
+    const all = new Uint8Array(job.reduce((sum, { bytes }) => sum + bytes.length, 0))
+    let end = 0
+    const values = job.map(({ bytes, attempts }) => {
+      all.set(bytes, end)
+      return { bytes: all.subarray(end, (end += bytes.length)), attempts }
+    })
+    try {
+      return await this.run('decode', values, options)
+    } catch (error) {
+      if (!isOutOfMemory(error)) throw error
+      return { outcomes: job.map(() => ({ error: 'decoding this record or a nearby one requires too much memory' })), work: Infinity }
+    }
   }
 
   close(): Promise<void> {

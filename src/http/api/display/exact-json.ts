@@ -28,8 +28,6 @@ export function parseExact(text: string): unknown {
   return parseWithNumbers(text, number => new ExactNumber(number))
 }
 
-/** Returns null unless the value is an object. */
-export function membersOf(json: unknown): Map<string, unknown> | null {
-  const isObject = typeof json === 'object' && json !== null && !Array.isArray(json) && !(json instanceof ExactNumber)
-  return isObject ? new Map(Object.entries(json)) : null
+export function isObject(json: unknown): json is Readonly<Record<string, unknown>> {
+  return typeof json === 'object' && json !== null && !Array.isArray(json) && !(json instanceof ExactNumber)
 }

@@ -6,9 +6,9 @@ import { printJson } from '../../../../storage/schemas/formats/json-text.ts'
 import type { JsonObject } from '../../../../storage/schemas/formats/json-text.ts'
 import { twosComplement } from '../../../../storage/values/decimals.ts'
 import { parseTime } from '../../../../storage/values/json-forms/time-reader.ts'
-import { putZigzag } from '../../../../storage/values/layout/wire-output.ts'
-import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
-import { ExactNumber, membersOf, parseExact } from './exact-json.ts'
+import { closeHead, openHead, putZigzag } from '../../../../storage/values/layout/wire-output.ts'
+import type { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
+import { ExactNumber, isObject, parseExact } from './exact-json.ts'
 
 /** The defaults of a schema can make a short text very large. */
 const BYTES_MAX = 16 * 1024 * 1024
@@ -18,40 +18,43 @@ const nanosPerUnit: Readonly<Record<string, bigint>> = { millis: 1_000_000n, mic
 /** Why a value does not fit. `path` leads to it from the value that was being written. */
 interface Misfit {
   readonly path: readonly (string | number)[]
-  readonly problem: string
+  /** A text, or the types that were expected. */
+  readonly problem: string | readonly AvroType[]
 }
 
-/** `json` is a result of `parseExact`. Throws an error that names the field which does not fit. */
-export function avroOf(root: AvroType, json: unknown): Uint8Array {
-  const bare = isBareBytes(root) ? bytesOf(json, {}, null) : null
-  if (bare !== null) return bare
-  const writer = new AvroWriter()
-  const misfit = writer.value(root, json)
-  if (misfit !== null) throw new Error(`${misfit.path.join('.') || 'the input'} ${misfit.problem}`)
-  return writer.out.bytes.subarray(0, writer.out.used)
-}
-
-class AvroWriter {
-  readonly out = new PrintedBytes(256)
+export class AvroWriter {
+  readonly #out: PrintedBytes
   /** Whether the default of a field is being written. A schema states its bytes in Latin-1. */
   #isDefault = false
 
-  value(type: AvroType, json: unknown): Misfit | null {
-    if (this.out.used > BYTES_MAX) throw new Error('the encoded data would exceed 16 MiB')
+  constructor(out: PrintedBytes) {
+    this.#out = out
+  }
+
+  /** `json` is a result of `parseExact`. Throws an error that names the field which does not fit. */
+  write(root: AvroType, json: unknown): void {
+    const bare = isBareBytes(root) ? bytesOf(json, {}, null) : null
+    if (bare !== null) return this.#out.all(bare)
+    this.#isDefault = false
+    const misfit = this.#value(root, json)
+    if (misfit !== null) throw new Error(`${misfit.path.join('.') || 'the input'} ${problemOf(misfit)}`)
+  }
+
+  #value(type: AvroType, json: unknown): Misfit | null {
+    if (this.#out.used > BYTES_MAX) throw new Error('the encoded data would exceed 16 MiB')
     if (type.kind === 'union') return this.#union(type.branches, json)
     if (type.kind === 'array' && Array.isArray(json)) return this.#items(type.element, [...json.entries()])
-    const members = membersOf(json)
-    if (type.kind === 'map' && members !== null) return this.#items(type.element, [...members])
-    if (type.kind === 'record' && members !== null) return this.#record(type, members)
+    if (type.kind === 'map' && isObject(json)) return this.#items(type.element, Object.entries(json))
+    if (type.kind === 'record' && isObject(json)) return this.#record(type, json)
     return this.#scalar(type, json) ? null : mustBe([type])
   }
 
-  #record({ fields }: AvroRecord, members: ReadonlyMap<string, unknown>): Misfit | null {
-    const unknown = members.keys().find(name => !fields.has(name))
+  #record({ fields }: AvroRecord, members: Readonly<Record<string, unknown>>): Misfit | null {
+    const unknown = Object.keys(members).find(name => !fields.has(name))
     if (unknown !== undefined && !this.#isDefault) return { path: [unknown], problem: 'is not a field in the schema' }
     for (const { name, type, json } of fields.values()) {
-      if (members.has(name)) {
-        const misfit = this.value(type, members.get(name))
+      if (Object.hasOwn(members, name)) {
+        const misfit = this.#value(type, members[name])
         if (misfit !== null) return below(name, misfit)
       } else if (!this.#default(type, json)) return { path: [name], problem: 'is missing' }
     }
@@ -61,7 +64,7 @@ class AvroWriter {
   #default(type: AvroType, field: JsonObject): boolean {
     const wasDefault = this.#isDefault
     this.#isDefault = true
-    const misfit = this.value(type, parseExact(printJson(field['default'] ?? null)))
+    const misfit = this.#value(type, parseExact(printJson(field['default'] ?? null)))
     this.#isDefault = wasDefault
     return misfit === null
   }
@@ -70,7 +73,7 @@ class AvroWriter {
     if (items.length > 0) this.#long(items.length)
     for (const [key, item] of items) {
       if (typeof key === 'string' && !this.#text(key)) return { path: [], problem: 'has a key that is not valid Unicode' }
-      const misfit = this.value(element, item)
+      const misfit = this.#value(element, item)
       if (misfit !== null) return below(key, misfit)
     }
     this.#long(0)
@@ -78,19 +81,22 @@ class AvroWriter {
   }
 
   #union(branches: readonly AvroType[], json: unknown): Misfit | null {
-    const members = membersOf(json)
-    const ordered = this.#isDefault ? branches : branches.toSorted((a, b) => rankOf(a) - rankOf(b))
-    const plain = ordered.map(branch => [branch, json] as const)
-    const named = branches
-      .filter(branch => members?.size === 1 && members.has(labelOf(branch)))
-      .map(branch => [branch, inBranch(branch, members!.get(labelOf(branch)))] as const)
-    const isPrintedWithName = branches.filter(({ kind }) => kind === 'record').length > 1
-    const start = this.out.used
+    const ordered =
+      this.#isDefault || branches.every(branch => rankOf(branch) < 0) ? branches : branches.toSorted((a, b) => rankOf(a) - rankOf(b))
+    let attempts = ordered.map(branch => [branch, json] as const)
+    const members = isObject(json) ? Object.entries(json) : []
+    if (members.length === 1) {
+      const [label, member] = members[0]!
+      const named = branches.filter(branch => labelOf(branch) === label).map(branch => [branch, inBranch(branch, member)] as const)
+      const isPrintedWithName = branches.filter(({ kind }) => kind === 'record').length > 1
+      attempts = isPrintedWithName ? [...named, ...attempts] : [...attempts, ...named]
+    }
+    const start = this.#out.used
     let deepest: Misfit | undefined
-    for (const [branch, value] of isPrintedWithName ? [...named, ...plain] : [...plain, ...named]) {
-      this.out.used = start
+    for (const [branch, value] of attempts) {
+      this.#out.used = start
       this.#long(branches.indexOf(branch))
-      const misfit = this.value(branch, value)
+      const misfit = this.#value(branch, value)
       if (misfit === null) return null
       if (misfit.path.length > (deepest?.path.length ?? 0)) deepest = misfit
     }
@@ -103,9 +109,11 @@ class AvroWriter {
       case 'null':
         return json === null
       case 'boolean':
-        return typeof json === 'boolean' && this.#raw(Uint8Array.of(Number(json)))
+        // The byte 1 is also the zigzag encoding of -1.
+        return typeof json === 'boolean' && this.#long(json ? -1 : 0)
       case 'int':
       case 'long': {
+        if (json instanceof ExactNumber && /^-?\d{1,9}$/.test(json.text)) return this.#long(Number(json.text))
         const value = json instanceof ExactNumber ? json.unscaled(0) : timeOf(json, type.json['logicalType'])
         return value !== null && BigInt.asIntN(type.kind === 'int' ? 32 : 64, value) === value && this.#long(value)
       }
@@ -113,8 +121,12 @@ class AvroWriter {
       case 'double': {
         const text = json instanceof ExactNumber ? json.text : nonFiniteNames.find(name => name === json)
         if (text === undefined) return false
-        const number = (type.kind === 'float' ? Float32Array : Float64Array).of(Number(text))
-        return (Number.isFinite(number[0]) || nonFiniteNames.includes(text)) && this.#raw(new Uint8Array(number.buffer))
+        const [out, isFloat, number] = [this.#out, type.kind === 'float', Number(text)]
+        out.reserve(8)
+        if (isFloat) out.view.setFloat32(out.used, number, true)
+        else out.view.setFloat64(out.used, number, true)
+        out.used += isFloat ? 4 : 8
+        return Number.isFinite(isFloat ? Math.fround(number) : number) || nonFiniteNames.includes(text)
       }
       case 'string':
         return typeof json === 'string' && this.#text(json)
@@ -136,16 +148,21 @@ class AvroWriter {
   }
 
   #text(text: string): boolean {
-    return text.isWellFormed() && this.#long(Buffer.byteLength(text)) && this.#raw(Buffer.from(text))
+    const body = openHead(this.#out)
+    this.#out.utf8(text)
+    closeHead(this.#out, body, 2 * (this.#out.used - body))
+    return text.isWellFormed()
   }
 
+  /** A number must have 32 bits at most. */
   #long(value: bigint | number): true {
-    putZigzag(this.out, Number(BigInt.asIntN(32, BigInt(value))), Number(BigInt(value) >> 32n))
+    if (typeof value === 'number') putZigzag(this.#out, value, value >> 31)
+    else putZigzag(this.#out, Number(BigInt.asIntN(32, value)), Number(value >> 32n))
     return true
   }
 
   #raw(bytes: Uint8Array): true {
-    this.out.append(bytes, 0, bytes.length)
+    this.#out.append(bytes, 0, bytes.length)
     return true
   }
 }
@@ -179,7 +196,11 @@ function below(step: string | number, { path, problem }: Misfit): Misfit {
 }
 
 function mustBe(types: readonly AvroType[]): Misfit {
-  return { path: [], problem: `must be ${types.map(descriptionOf).join(' or ')}` }
+  return { path: [], problem: types }
+}
+
+function problemOf({ problem }: Misfit): string {
+  return typeof problem === 'string' ? problem : `must be ${problem.map(descriptionOf).join(' or ')}`
 }
 
 function descriptionOf(type: AvroType): string {

@@ -1,35 +1,61 @@
 /** Collects the JSON of one decoded key or value. Its length is limited, because a few bytes can encode any number of empty items. */
 import { decimalText } from '../../../../storage/values/decimals.ts'
 import { shortestFloat } from '../../../../storage/values/floats.ts'
+import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
 
 const LENGTH_MAX = 16 * 1024 * 1024
-/** Pieces are joined early, because each takes more memory than its text. */
-const PIECES_MAX = 4096
+const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a]
 
 export class JsonOutput {
-  length = 0
-  #joined = ''
-  #pieces: string[] = []
+  readonly #out = new PrintedBytes(4096)
+  #buffer = Buffer.from(this.#out.bytes.buffer)
 
+  /** In bytes. */
+  get length(): number {
+    return this.#out.used
+  }
+
+  /** Has U+FFFD for bytes that are not UTF-8. */
   get text(): string {
-    return this.#joined + this.#pieces.join('')
+    const { bytes, used } = this.#out
+    if (this.#buffer.length !== bytes.length) this.#buffer = Buffer.from(bytes.buffer)
+    return this.#buffer.toString('utf8', 0, used)
+  }
+
+  clear(): void {
+    this.#out.used = 0
   }
 
   add(text: string): void {
-    this.length += text.length
-    if (this.length > LENGTH_MAX) throw new Error('the decoded JSON would exceed 16 MiB')
-    if (this.#pieces.push(text) < PIECES_MAX) return
-    this.#joined = this.text
-    this.#pieces = []
+    this.#check(text.length)
+    this.#out.utf8(text)
   }
 
   string(text: string): void {
     this.add(JSON.stringify(text))
   }
 
+  /** Adds UTF-8 as a string. */
+  quoted(source: Buffer, start: number, end: number): void {
+    this.#check(end - start + 2)
+    const out = this.#out
+    out.reserve(end - start + 2)
+    const { bytes } = out
+    let to = out.used
+    bytes[to++] = QUOTE
+    for (let at = start; at < end; at++) {
+      const byte = (bytes[to++] = source[at]!)
+      if (byte < 0x20 || byte === QUOTE || byte === BACKSLASH) return this.string(source.toString('utf8', start, end))
+    }
+    bytes[to++] = QUOTE
+    out.used = to
+  }
+
   /** Adds the name of a property, after a comma unless it is the first. */
   name(name: string, index: number): void {
-    this.add(`${index === 0 ? '' : ','}${JSON.stringify(name)}:`)
+    if (index > 0) this.#out.byte(COMMA)
+    this.string(name)
+    this.#out.byte(COLON)
   }
 
   bytes(bytes: Uint8Array): void {
@@ -52,5 +78,9 @@ export class JsonOutput {
     const value = BigInt.asIntN(8 * unscaled.length, BigInt(`0x0${Buffer.from(unscaled).toString('hex')}`))
     this.add(decimalText(value, scale))
     return true
+  }
+
+  #check(more: number): void {
+    if (this.#out.used + more > LENGTH_MAX) throw new Error('the decoded JSON would exceed 16 MiB')
   }
 }

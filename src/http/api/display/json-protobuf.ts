@@ -6,7 +6,7 @@ import type { ProtoSchema } from '../../../../storage/schemas/formats/protobuf/p
 import { twosComplement } from '../../../../storage/values/decimals.ts'
 import { putZigzag } from '../../../../storage/values/layout/wire-output.ts'
 import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
-import { ExactNumber, membersOf } from './exact-json.ts'
+import { ExactNumber, isObject } from './exact-json.ts'
 
 /** `json` is a result of `parseExact`. Throws if it does not fit. */
 export function protobufOf(type: DescMessage, { registry }: ProtoSchema, json: unknown): Uint8Array {
@@ -34,9 +34,8 @@ export function indexesOf({ typeName }: DescMessage, { file }: ProtoSchema): Uin
 function protoJsonOf(json: unknown, type: DescMessage | undefined, isMap = false): JsonValue {
   if (json instanceof ExactNumber) return numberOf(json, type)
   if (Array.isArray(json)) return json.map(item => protoJsonOf(item, type))
-  const members = membersOf(json)
-  if (members === null) return json as JsonValue
-  const entries = Array.from(members, ([name, value]): [string, JsonValue] => {
+  if (!isObject(json)) return json as JsonValue
+  const entries = Object.entries(json).map(([name, value]): [string, JsonValue] => {
     if (isMap || holdsAnyJson(type)) return [name, protoJsonOf(value, type)]
     const field = type?.fields.find(one => one.name === name || one.jsonName === name)
     return [name, protoJsonOf(value, field?.message, field?.fieldKind === 'map')]

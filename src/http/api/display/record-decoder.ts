@@ -4,12 +4,11 @@
  */
 import type { RecordCursor } from '../../../../protocol/records/record.ts'
 import type { Clock } from '../../../../storage/env.ts'
-import { isOutOfMemory } from '../../../../storage/threads/job-thread.ts'
 import type { ResolvedSchema } from '../../../../storage/schemas/schema-lookup.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Decoded, TopicRecord } from '../contract/records.ts'
 import type { Output } from '../contract/routes.ts'
-import type { Attempt, DecodeOptions, Decodings } from './decode-values.ts'
+import type { Attempt, DecodeOptions } from './decode-values.ts'
 import type { DisplayThread } from './display-thread.ts'
 import { schemaNameAt } from './encoded-parts.ts'
 import type { SchemaName, Side } from './encoded-parts.ts'
@@ -18,24 +17,29 @@ import type { Found, SchemaSources } from './schema-finder.ts'
 
 export interface Decoding {
   readonly sources: SchemaSources
-  readonly thread: Pick<DisplayThread, 'run'>
+  readonly decode: DisplayThread['decode']
 }
 
-interface Part {
-  readonly record: TopicRecord
+type Decodable = Pick<TopicRecord, 'decodedKey' | 'decodedValue' | 'isTruncated'>
+
+export interface Part {
+  readonly record: Decodable
   readonly side: Side
   readonly name: SchemaName | null
   /** Null if the key or value is larger than `PART_BYTES_MAX`. */
   readonly bytes: Uint8Array | null
 }
 
-/** A part (the key or the value of a record) with the schemas that may fit it. */
-interface Prepared {
-  readonly part: Part
-  readonly bytes: Uint8Array
+/** The schemas that may fit a part (the key or the value of a record). */
+interface Plan {
   readonly attempts: readonly (Attempt & { readonly source: ResolvedSchema })[]
   /** The attempt that uses the schema of the topic's subject, or -1. */
   readonly ofSubject: number
+}
+
+interface Prepared extends Plan {
+  readonly part: Part
+  readonly bytes: Uint8Array
 }
 
 type TopicSubject = Output<'GET /topics/:topic/subject'>
@@ -44,7 +48,7 @@ const PART_BYTES_MAX = 8 * 1024 * 1024
 /** Copying one job to the thread takes a few milliseconds. */
 const JOB_PARTS_MAX = 250
 const JOB_BYTES = 1024 * 1024
-/** The most characters of JSON that are printed for one page or event. */
+/** The most bytes of JSON that are printed for one page or event. */
 const WORK_MAX = 32 * 1024 * 1024
 const fields = { key: 'decodedKey', value: 'decodedValue' } as const
 
@@ -56,7 +60,6 @@ export class RecordDecoder {
   readonly #topic: string
   /** The finders are separate, so that keys that only look like schema ids do not use up the lookups for the values. */
   readonly #finders: Readonly<Record<Side | 'subject', SchemaFinder>>
-  readonly #parts = new WeakMap<TopicRecord, readonly Part[]>()
   /** Whether a schema is not a version of the topic's subject. */
   readonly #isForeign = new WeakMap<ResolvedSchema, boolean>()
   #subject: TopicSubject
@@ -76,32 +79,30 @@ export class RecordDecoder {
     return (side === 'value' && this.#subject.subject !== null && cursor.valueStart !== -1) || schemaNameAt(cursor, side) !== null
   }
 
-  /** Copies the key and value at the cursor for a later `decode`. Returns the number of bytes copied. */
-  note(record: TopicRecord, cursor: RecordCursor): number {
-    const parts: Part[] = []
-    for (const side of ['key', 'value'] as const) {
-      if (!this.mayHaveSchema(cursor, side)) continue
-      const view =
-        side === 'key' ? cursor.bytes.subarray(cursor.keyStart, cursor.keyEnd) : cursor.bytes.subarray(cursor.valueStart, cursor.valueEnd)
-      parts.push({ record, side, name: schemaNameAt(cursor, side), bytes: view.length > PART_BYTES_MAX ? null : Buffer.from(view) })
-    }
-    if (parts.length > 0) this.#parts.set(record, parts)
-    return parts.reduce((sum, { bytes }) => sum + (bytes?.length ?? 0), 0)
+  /** Copies the key and value at the cursor for a later `decode`. */
+  partsAt(record: Decodable, cursor: RecordCursor): Part[] {
+    const key = this.#partAt(record, cursor, 'key', cursor.keyStart, cursor.keyEnd)
+    const value = this.#partAt(record, cursor, 'value', cursor.valueStart, cursor.valueEnd)
+    return key === null ? (value === null ? [] : [value]) : value === null ? [key] : [key, value]
   }
 
-  /**
-   * Decodes, in place, the records that were passed to `note`. Returns the keys and values whose JSON contains the text of
-   * `options.search`.
-   */
-  async decode(records: readonly TopicRecord[], options: DecodeOptions, signal: AbortSignal): Promise<Pick<Part, 'record' | 'side'>[]> {
-    const parts = records.flatMap(record => this.#parts.get(record) ?? [])
+  #partAt(record: Decodable, cursor: RecordCursor, side: Side, start: number, end: number): Part | null {
+    const name = schemaNameAt(cursor, side)
+    if (name === null && !this.mayHaveSchema(cursor, side)) return null
+    return { record, side, name, bytes: end - start > PART_BYTES_MAX ? null : Buffer.from(cursor.bytes.subarray(start, end)) }
+  }
+
+  /** Decodes the records of the parts in place. Returns the parts whose JSON contains the text of `options.search`. */
+  async decode(reads: readonly { readonly parts: readonly Part[] }[], options: DecodeOptions, signal: AbortSignal): Promise<Part[]> {
+    const parts: Part[] = []
+    for (const read of reads) for (const part of read.parts) parts.push(part)
     const hits: Part[] = []
     let work = 0
     for (let at = 0; at < parts.length; at += JOB_PARTS_MAX) {
       const waiting = await this.#prepared(parts.slice(at, at + JOB_PARTS_MAX))
       while (waiting.length > 0 && work < WORK_MAX) {
         signal.throwIfAborted()
-        const decodings = await this.#run(waiting.slice(0, jobLengthOf(waiting)), options)
+        const decodings = await this.#decoding.decode(waiting.slice(0, jobLengthOf(waiting)), options)
         work += decodings.work
         for (const [index, { part, attempts, ofSubject }] of waiting.splice(0, decodings.outcomes.length).entries()) {
           const outcome = decodings.outcomes[index]!
@@ -123,38 +124,52 @@ export class RecordDecoder {
 
   /** Finishes the parts that have no schema, and returns the others. */
   async #prepared(parts: readonly Part[]): Promise<Prepared[]> {
-    const keysOf = (side: Side): string[] => parts.flatMap(part => (part.side === side && part.name !== null ? [part.name.key] : []))
+    const keys = { key: new Set<string>(), value: new Set<string>() }
+    for (const { side, name } of parts) if (name !== null) keys[side].add(name.key)
     const [key, value, latest] = await Promise.all([
-      this.#finders.key.findAll(keysOf('key')),
-      this.#finders.value.findAll(keysOf('value')),
+      this.#finders.key.findAll(keys.key),
+      this.#finders.value.findAll(keys.value),
       this.#latest(),
     ])
-    const { subject, message } = this.#subject
+    const { subject } = this.#subject
     if (isSchema(latest) && latest.type === 'AVRO') await this.#findForeign([...value.values()].filter(isSchema), subject!)
-    return parts.flatMap(part => {
+    const prepared: Prepared[] = []
+    // Most parts name the same schema in the same way as the one before.
+    const last: Partial<Record<Side, { readonly name: SchemaName | null; readonly plan: Plan }>> = {}
+    for (const part of parts) {
       const { side, name, bytes } = part
-      const named = name === null ? null : { key, value }[side].get(name.key)!
+      const named = name === null ? null : (side === 'key' ? key : value).get(name.key)!
       const fallback = side === 'value' ? latest : null
-      const hasSubject = isSchema(fallback)
-      const attempts = [
-        ...(isSchema(named)
-          ? [{ source: named, start: name!.start, indexes: name!.indexes, message: side === 'value' ? message : null }]
-          : []),
-        ...(hasSubject ? [{ source: fallback, start: 0, indexes: null, message }] : []),
-      ]
-      // An Avro value without an id can begin like one. If it fits both ways, the topic's subject wins, as in the table.
-      const isFirst = hasSubject && isSchema(named) && name!.start > 0 && this.#isForeign.get(named) === true
-      if (isFirst) attempts.reverse()
-      const ofSubject = !hasSubject ? -1 : isFirst ? 0 : attempts.length - 1
-      if (attempts.length > 0 && bytes !== null) return [{ part, bytes, attempts, ofSubject }]
+      let known = last[side]
+      if (known === undefined || known.name?.key !== name?.key || known.name?.indexes !== name?.indexes)
+        last[side] = known = { name, plan: this.#planOf(part, named, fallback) }
+      const { attempts, ofSubject } = known.plan
+      if (attempts.length > 0 && bytes !== null) {
+        prepared.push({ part, bytes, attempts, ofSubject })
+        continue
+      }
       const failure = named ?? fallback
       if (attempts.length > 0) this.#set(part, attempts[0]!.source, null, { error: 'the data exceeds 8 MiB' })
       else if (failure !== null && 'error' in failure) this.#set(part, null, name === null ? subject : null, failure)
       // Schema id 0 is not reported as missing: every small 8-byte integer begins with five zero bytes, like a value with that schema id.
       else if (name !== null && name.key !== '0')
         part.record[fields[side]] = decodedOf(name, null, null, { error: 'the schema was not found in the registry' })
-      return []
-    })
+    }
+    return prepared
+  }
+
+  #planOf({ side, name }: Part, named: Found, fallback: Found): Plan {
+    const { message } = this.#subject
+    const hasSubject = isSchema(fallback)
+    const attempts = [
+      ...(isSchema(named)
+        ? [{ source: named, start: name!.start, indexes: name!.indexes, message: side === 'value' ? message : null }]
+        : []),
+      ...(hasSubject ? [{ source: fallback, start: 0, indexes: null, message }] : []),
+    ]
+    // An Avro value without an id can begin like one. If it fits both ways, the topic's subject wins, as in the table.
+    const isFirst = hasSubject && isSchema(named) && name!.start > 0 && this.#isForeign.get(named) === true
+    return { attempts: isFirst ? attempts.toReversed() : attempts, ofSubject: !hasSubject ? -1 : isFirst ? 0 : attempts.length - 1 }
   }
 
   async #findForeign(schemas: readonly ResolvedSchema[], subject: string): Promise<void> {
@@ -181,22 +196,6 @@ export class RecordDecoder {
     const { schema } = this.#subject
     const found = schema === null ? null : (await this.#finders.subject.findAll([schema])).get(schema)!
     return found ?? { error: 'the subject has no versions, or the registry is not responding' }
-  }
-
-  async #run(job: readonly Prepared[], options: DecodeOptions): Promise<Decodings> {
-    // Views of one buffer are copied to the thread much faster than a separate buffer for each value.
-    const all = new Uint8Array(job.reduce((sum, { bytes }) => sum + bytes.length, 0))
-    let end = 0
-    const values = job.map(({ bytes, attempts }) => {
-      all.set(bytes, end)
-      return { bytes: all.subarray(end, (end += bytes.length)), attempts }
-    })
-    try {
-      return await this.#decoding.thread.run('decode', values, options)
-    } catch (error) {
-      if (!isOutOfMemory(error)) throw error
-      return { outcomes: job.map(() => ({ error: 'decoding this record or a nearby one requires too much memory' })), work: Infinity }
-    }
   }
 
   #set(part: Part, schema: ResolvedSchema | null, subject: string | null, outcome: { json: string } | { error: string }): void {

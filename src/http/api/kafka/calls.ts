@@ -15,6 +15,8 @@ export interface Context extends Asking {
   readonly decoding: Decoding | null
   /** Whether the process that runs the operation is storing records of producers right now. */
   isWriting(): boolean
+  /** Set in the command line, where an operation need not leave time and memory to others. */
+  readonly isAlone?: boolean
   /** Charges the operation's memory to its caller. */
   readonly hold: Pick<Hold, 'take' | 'count'>
 }

@@ -3,13 +3,13 @@
  * records that are nearest in time. A partition is finished as soon as one of its records does not fit.
  */
 import { inChunks } from '../../../calls/calls.ts'
-import type { TopicRecord } from '../contract/records.ts'
 import type { Checked, Output } from '../contract/routes.ts'
 import type { Context } from './calls.ts'
 import { cursorOf, positionsOf, scanOptions } from './positions.ts'
 import type { Position } from './positions.ts'
+import { jsonOf } from './record-json.ts'
 import { readerOf } from './record-reader.ts'
-import type { RecordReader } from './record-reader.ts'
+import type { Read, RecordReader } from './record-reader.ts'
 import { RANGES_AT_ONCE, Scan } from './scan.ts'
 
 type Input = Checked<'GET /topics/:topic/records'>
@@ -23,9 +23,7 @@ interface Side extends Position {
   isFinished: boolean
 }
 
-interface Candidate {
-  readonly record: TopicRecord
-  readonly bytes: number
+interface Candidate extends Read {
   readonly side: Side
   /**
    * The sort key: the timestamp, negated when reading backward. It is adjusted never to decrease within a partition, so that a page has no
@@ -43,7 +41,7 @@ export async function readPage(input: Input, context: Context): Promise<Output<'
   const positions = await positionsOf(input, isForward ? 'earliest' : 'latest', context)
   const sides = positions.map((position): Side => ({ ...position, reached: position.offset, distance: -Infinity, isFinished: false }))
   const hasMore = ({ reached, start, end }: Side): boolean => (isForward ? reached < end : reached > start)
-  const reader = await readerOf(input, context)
+  const reader = await readerOf(input, context, jsonOf)
   let page: Candidate[] = []
   let open = sides.filter(hasMore)
   for (let window = Math.min(limit + 1, Math.ceil((2 * limit) / open.length)); open.length > 0; window *= 2) {
@@ -64,7 +62,7 @@ export async function readPage(input: Input, context: Context): Promise<Output<'
     open = open.filter(side => hasMore(side) && !side.isFinished)
   }
   const records = (isForward ? page : page.toReversed()).map(({ record }) => record)
-  await reader.finish(records)
+  await reader.finish(isForward ? page : page.toReversed())
   const before = sides.map(side => ({ ...side, from: Math.min(side.offset, side.reached) }))
   const after = sides.map(side => ({ ...side, from: Math.max(side.offset, side.reached) }))
   return {
@@ -100,8 +98,8 @@ async function readWindows(
   await new Scan(context, scanOptions(input), [...windows.keys()]).readAll((cursor, range) => {
     const window = windows.get(range)!
     const { side, found } = window
-    const { record, bytes } = reader.read(cursor, range.partition)
-    found.push({ record, bytes, side, distance: 0 })
+    const { record, parts, bytes } = reader.read(cursor, range.partition)
+    found.push({ record, parts, bytes, side, distance: 0 })
     window.bytes += bytes
     const overflows = (count: number, total: number): boolean => count > limit || (count > 1 && total > PAGE_BYTES)
     if (!isForward) while (overflows(found.length - 1, window.bytes - found[0]!.bytes)) window.bytes -= found.shift()!.bytes

@@ -6,13 +6,28 @@ import type { Bytes, TopicRecord } from '../contract/records.ts'
 /** If a record has more headers, only the first ones are shown. */
 const HEADERS_MAX = 10_000
 
-export function recordAt(cursor: RecordCursor, partition: number, bytesMax = Infinity): TopicRecord {
+/** A record whose key, value and header values are `Content`: `Bytes` in the API, and buffers in the command line. */
+export interface RecordOf<Content> extends Omit<TopicRecord, 'key' | 'value' | 'headers'> {
+  key: Content | null
+  value: Content | null
+  headers: { key: string; value: Content | null }[]
+}
+
+/** Makes the content from a view of a batch. */
+export type ContentOf<Content> = (bytes: Buffer, bytesMax: number) => Content
+
+export function recordAt<Content>(
+  cursor: RecordCursor,
+  partition: number,
+  contentOf: ContentOf<Content>,
+  bytesMax = Infinity,
+): RecordOf<Content> {
   const all = asBuffer(cursor.bytes)
   let isTruncated = cursor.headerCount > HEADERS_MAX
-  const shown = (start: number, end: number): Bytes => {
+  const shown = (start: number, end: number): Content | null => {
     if (start === -1) return null
     isTruncated ||= end - start > bytesMax
-    return jsonOf(all.subarray(start, end), bytesMax)
+    return contentOf(all.subarray(start, end), bytesMax)
   }
   const key = shown(cursor.keyStart, cursor.keyEnd)
   const value = shown(cursor.valueStart, cursor.valueEnd)
@@ -26,7 +41,7 @@ export function recordAt(cursor: RecordCursor, partition: number, bytesMax = Inf
 }
 
 /** Estimates the size of the record as JSON. */
-export function weightOf({ key, value, headers }: TopicRecord): number {
+export function weightOf({ key, value, headers }: RecordOf<Bytes | Buffer>): number {
   return headers.reduce((sum, one) => sum + 20 + one.key.length + lengthOf(one.value), 120 + lengthOf(key) + lengthOf(value))
 }
 
@@ -35,10 +50,20 @@ export function bytesOf(json: Bytes): Buffer | null {
 }
 
 export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
-function jsonOf(bytes: Buffer, bytesMax: number): Bytes {
+/** Converts the key, the value and the header values. */
+export function withContent<From, To, Rest>(
+  record: Rest & { readonly key: From; readonly value: From; readonly headers: readonly { readonly key: string; readonly value: From }[] },
+  convert: (content: From) => To,
+): Omit<Rest, 'key' | 'value' | 'headers'> & { key: To; value: To; headers: { key: string; value: To }[] } {
+  const headers = record.headers.map(({ key, value }) => ({ key, value: convert(value) }))
+  return { ...record, key: convert(record.key), value: convert(record.value), headers }
+}
+
+export function jsonOf(bytes: Buffer | null, bytesMax = Infinity): Bytes {
+  if (bytes === null) return null
   let end = Math.min(bytes.length, bytesMax)
   if (!isUtf8(bytes)) return { base64: bytes.toString('base64', 0, end) }
   // A cut must not split a character.
@@ -46,6 +71,6 @@ function jsonOf(bytes: Buffer, bytesMax: number): Bytes {
   return bytes.toString('utf8', 0, end)
 }
 
-function lengthOf(json: Bytes): number {
-  return json === null ? 0 : typeof json === 'string' ? json.length : json.base64.length
+function lengthOf(content: Bytes | Buffer): number {
+  return content === null ? 0 : typeof content === 'string' || Buffer.isBuffer(content) ? content.length : content.base64.length
 }

@@ -1,10 +1,11 @@
 /** Builds the records of a response, and decodes them if the request asks for it. */
 import type { RecordCursor } from '../../../../protocol/records/record.ts'
 import { ApiError } from '../contract/api-error.ts'
-import type { TopicRecord } from '../contract/records.ts'
-import type { RecordDecoder } from '../display/record-decoder.ts'
+import type { Bytes } from '../contract/records.ts'
+import type { Part, RecordDecoder } from '../display/record-decoder.ts'
 import type { Context } from './calls.ts'
 import { recordAt, weightOf } from './record-json.ts'
+import type { ContentOf, RecordOf } from './record-json.ts'
 import { loadInSlices } from '../../../runtime/load-in-slices.ts'
 
 interface Reading {
@@ -13,28 +14,42 @@ interface Reading {
   readonly decode: boolean
 }
 
-export interface RecordReader {
-  readonly decoder: RecordDecoder | null
-  /** `bytes` estimates the memory that the record takes until `finish`. */
-  read(cursor: RecordCursor, partition: number): { record: TopicRecord; bytes: number }
-  finish(records: readonly TopicRecord[]): Promise<unknown>
+export interface Read<Content = Bytes> {
+  readonly record: RecordOf<Content>
+  /** What is still to be decoded. */
+  readonly parts: readonly Part[]
+  /** Estimates the memory that both take. */
+  readonly bytes: number
 }
 
-export async function readerOf({ topic, truncate, decode }: Reading, context: Context): Promise<RecordReader> {
+export interface RecordReader<Content = Bytes> {
+  readonly decoder: RecordDecoder | null
+  read(cursor: RecordCursor, partition: number): Read<Content>
+  finish(reads: readonly Read<Content>[]): Promise<unknown>
+}
+
+const noParts: readonly Part[] = []
+
+export async function readerOf<Content extends Bytes | Buffer>(
+  { topic, truncate, decode }: Reading,
+  context: Context,
+  contentOf: ContentOf<Content>,
+): Promise<RecordReader<Content>> {
   const decoder = decode ? await decoderOf(topic, context) : null
   return {
     decoder,
     read(cursor, partition) {
-      const record = recordAt(cursor, partition, truncate)
-      return { record, bytes: weightOf(record) + (decoder?.note(record, cursor) ?? 0) }
+      const record = recordAt(cursor, partition, contentOf, truncate)
+      const parts = decoder?.partsAt(record, cursor) ?? noParts
+      return { record, parts, bytes: parts.reduce((sum, part) => sum + (part.bytes?.length ?? 0), weightOf(record)) }
     },
-    finish: async records => await decoder?.decode(records, { truncate }, context.signal),
+    finish: async reads => await decoder?.decode(reads, { truncate }, context.signal),
   }
 }
 
-async function decoderOf(topic: string, { decoding, clock }: Context): Promise<RecordDecoder> {
+async function decoderOf(topic: string, { decoding, clock, isAlone }: Context): Promise<RecordDecoder> {
   if (decoding === null) throw new ApiError(501, 'NEEDS_HTTP', "decoding requires a connection to a broker's HTTP port")
-  await loadInSlices(clock, import.meta.url, '../display/record-decoder.ts')
+  if (isAlone !== true) await loadInSlices(clock, import.meta.url, '../display/record-decoder.ts')
   const { RecordDecoder: Decoder } = await import('../display/record-decoder.ts')
   return new Decoder(decoding, clock, topic, await decoding.sources.subjectOf(topic))
 }

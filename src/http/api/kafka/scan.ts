@@ -49,6 +49,7 @@ interface Batch extends FetchedBatch {
 
 /** The time slices are short, because a produce request may wait for one in each event loop turn that it needs. */
 const SLICE_MS = 0.25
+const endlessSlice = { isOver: false, next: () => Promise.resolve() }
 const FETCH_BYTES = 1024 * 1024
 const PARTITION_BYTES = 256 * 1024
 /** Bytes that are filtered at a time. Strings of this size are cheap to garbage-collect. */
@@ -63,7 +64,7 @@ export const RANGES_AT_ONCE = 16
 export class Scan {
   readonly #context: Context
   readonly #options: ScanOptions
-  readonly #timeSlice: TimeSlice
+  readonly #timeSlice: Pick<TimeSlice, 'isOver' | 'next'>
   #cursor = new RecordCursor()
   #ranges: Range[]
   /** The fetched batches in reverse order: the next one to read is at the end. */
@@ -80,7 +81,7 @@ export class Scan {
     this.#context = context
     this.#options = options
     this.#ranges = [...ranges]
-    this.#timeSlice = new TimeSlice(context.clock, SLICE_MS)
+    this.#timeSlice = context.isAlone === true ? endlessSlice : new TimeSlice(context.clock, SLICE_MS)
   }
 
   get isDone(): boolean {
@@ -187,7 +188,7 @@ export class Scan {
     const partitions = Array.from(asked.values(), ({ partition, from }) => ({
       partition,
       fetchOffset: from,
-      partitionMaxBytes: PARTITION_BYTES,
+      partitionMaxBytes: context.isAlone === true ? FETCH_BYTES : PARTITION_BYTES,
     }))
     const request = { maxWaitMs: WAIT_MS, minBytes: 1, maxBytes: FETCH_BYTES, isolationLevel: Number(isCommitted) }
     const response = await ask(context, Fetch, 12, { ...request, topics: [{ topic, partitions }] })

@@ -8,8 +8,9 @@ import type { Checked, Output } from '../contract/routes.ts'
 import type { Context } from './calls.ts'
 import { EVENT_BYTES } from './follow.ts'
 import { cursorOf, positionsToEnd, scanOptions } from './positions.ts'
-import { asBuffer } from './record-json.ts'
+import { asBuffer, jsonOf } from './record-json.ts'
 import { readerOf } from './record-reader.ts'
+import type { Read } from './record-reader.ts'
 import { Scan } from './scan.ts'
 import type { Range } from './scan.ts'
 import { SearchOrder } from './search-order.ts'
@@ -27,7 +28,7 @@ export async function* searchRecords(input: Checked<Key>, context: Context): Asy
   const { limit, truncate, text, matchCase } = input
   const contains = matcherOf(text, matchCase)
   const { positions, ...leftOut } = await positionsToEnd(input, context, 'fresh copy')
-  const reader = await readerOf(input, context)
+  const reader = await readerOf(input, context, jsonOf)
   const { decoder } = reader
   const sides = (['key', 'value'] as const).filter(side => input.in === 'all' || input.in === side)
   const isEncoded = decoder === null ? undefined : (cursor: RecordCursor) => sides.some(side => decoder.mayHaveSchema(cursor, side))
@@ -49,7 +50,7 @@ export async function* searchRecords(input: Checked<Key>, context: Context): Asy
     if (end !== null) return
     await pace.rest()
     if (scan.isDone) for (const range of order.nextRound()) scan.add(range)
-    const candidates: (Hit & { isSure: boolean })[] = []
+    const candidates: (Hit & Read & { isSure: boolean })[] = []
     let [bytes, sure] = [0, 0]
     await scan.read((cursor, range) => {
       const isSure = isHit(cursor, input.in, contains)
@@ -60,11 +61,7 @@ export async function* searchRecords(input: Checked<Key>, context: Context): Asy
       sure += Number(isSure)
       return hits + sure < limit && bytes < EVENT_BYTES
     })
-    const decoded = await decoder?.decode(
-      candidates.map(({ record }) => record),
-      { truncate, search: { text, matchCase } },
-      context.signal,
-    )
+    const decoded = await decoder?.decode(candidates, { truncate, search: { text, matchCase } }, context.signal)
     const decodedHits = new Set(decoded?.filter(({ side }) => sides.includes(side)).map(({ record }) => record))
     const found = candidates.filter(({ record, isSure }) => isSure || decodedHits.has(record))
     records = order.add(found, limit - hits)
