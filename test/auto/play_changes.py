@@ -174,7 +174,9 @@ class Topic:
                 try:
                     wanted[history] = self.read(history, record, known)
                 except Unresolved:
-                    if id not in failures:
+                    # A field that is only copied may have any type.
+                    is_typed = not any(history.gains_members(known, type) for _, type in members_of(history.versions[known]))
+                    if is_typed and id not in failures:
                         self.differs(history, f"{where}: a consumer cannot read it, but it has not failed")
             if id in failures:
                 # A struct in an expression also has the columns of removed fields and branches, whose older versions may have had several types.

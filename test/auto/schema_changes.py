@@ -192,10 +192,11 @@ class Changes:
         return self.schema_type == "AVRO" or all(kinds(root).get(number, "boolean") == "boolean" for root in self.versions[known:] for number in booleans)
 
     def gains_members(self, known, type):
-        """Whether a record in a type gets a further field later. That fails an expression over the whole, and would hide the other histories."""
-        ids = {one["id"] for one in types_in(type)}
-        numbers = lambda roots: {field["number"] for root in roots for one in types_in(root) if one["id"] in ids for field in one.get("fields", [])}
-        return numbers(self.versions) != numbers(self.versions[: known + 1])
+        """Whether a struct in a type gets a further member later. That fails an expression over the whole, and would hide the other histories."""
+        ids = {one["id"] for one in types_in(type) if one["kind"] == "record" or is_struct(one)}
+        members = lambda one: [field["number"] for field in one["fields"]] if "fields" in one else [branch["id"] for branch in values_of(one)]
+        known_in = lambda roots: {(one["id"], member) for root in roots for one in types_in(root) if one["id"] in ids for member in members(one)}
+        return known_in(self.versions) != known_in(self.versions[: known + 1])
 
     def value(self, type):
         kind = type["kind"]
