@@ -264,7 +264,7 @@ class AvroChanges(Changes, Avro):
 
     def change_add_branch(self, type, field):
         # The values that the library returns must tell the branches apart.
-        family = lambda one: "int" if label_of(one) in NUMBERS else "string" if one["kind"] in ("bytes", "fixed") else label_of(one)
+        family = lambda one: "int" if label_of(one) in NUMBERS else "string" if one["kind"] in ("bytes", "fixed", "decimal") else label_of(one)
         branch = self.new_branch(1)
         return family(branch) not in map(family, values_of(type)) and self.insert(type, field, branch)
 

@@ -213,7 +213,12 @@ test('strict derived topics', async t => {
       await changeDerivation(broker.services, stored(name), current => ({
         ...current,
         sql,
-        plan: JSON.stringify({ ...JSON.parse(current.plan), rules: undefined, columns: [{ name: 'id', type: 'BIGINT' }] }),
+        plan: JSON.stringify({
+          ...JSON.parse(current.plan),
+          rules: undefined,
+          compiler: undefined,
+          columns: [{ name: 'id', type: 'BIGINT' }],
+        }),
       }))
     }
     await send(api, 'users', [{ id: 2 }], { key: 'bob' })
