@@ -91,10 +91,12 @@ export const erasures: Scene<{ id: string; receipt: unknown[]; backup: string }>
     await main.side.send('payments', payment('dan', 16))
     await main.expectTable('topics/payments', PAYMENTS, Object.entries({ ann: 1, bob: 4, cay: 8, dan: 16 }))
     const restored = { payments: '0 ann,2 bob', ...(isSince(release, '0.4.0') && { expired: '1 ann' }) }
+    // Release 0.3.0 wrote no fingerprints.
+    const flags = isSince(release, '0.4.0') ? '' : ' --allow-incomplete-erasures'
     for (const [topic, keys] of Object.entries(restored)) {
       const { store } = main.broker
       await main.command(
-        `backup restore ${backupsOf(main)} --store ${store} --id ${backup} --topic ${topic} --as ${topic}_again --erasures-from ${store}`,
+        `backup restore ${backupsOf(main)} --store ${store} --id ${backup} --topic ${topic} --as ${topic}_again --erasures-from ${store}${flags}`,
       )
       await expectRowsErased(main, `${topic}_again`)
       assert.equal(await keysOf(main, `${topic}_again`), keys)
