@@ -31,6 +31,7 @@ async function parkedSession(env: SimEnv) {
   const context = {
     apiVersion: 13,
     clientId: null,
+    clientSoftware: { name: 'unknown', version: 'unknown' },
     placesZone: null,
     answerBytesMax: Infinity,
     waitMsMax: Infinity,

@@ -90,6 +90,7 @@ describe('a fetch that waits', () => {
     const context = {
       apiVersion: 12,
       clientId: null,
+      clientSoftware: { name: 'unknown', version: 'unknown' },
       placesZone: null,
       signal: connection.signal,
       answerBytesMax: Infinity,
