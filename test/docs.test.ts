@@ -5,6 +5,7 @@ import { dirname, join, normalize } from 'node:path'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { adrIndex } from '../scripts/generate-adr-index.ts'
+import { referencePages } from '../scripts/generate-reference.ts'
 import { settingNames } from '../src/config/settings.ts'
 import { storeFindings } from '../src/doctor/monitor/checks.ts'
 import { releases } from './releases/releases.ts'
@@ -118,21 +119,6 @@ describe('documents', () => {
     .filter(path => /^(?:src|storage)\/.*\.ts$/.test(path))
     .map(read)
     .join('\n')
-    // A sentence may go on in the next literal.
-    .replace(/['`]\s*\+\s*['`]/g, '')
-
-  it('LOG-MESSAGES.md quotes the log as it is', () => {
-    const rows = [...read('docs/LOG-MESSAGES.md').matchAll(/^\| (`.*?`) \|/gm)].map(([, cell]) => cell ?? '')
-    const messages = rows
-      .flatMap(cell => [...cell.matchAll(/`([^`]+)`/g)].map(([, message]) => message ?? ''))
-      .filter(message => / .* /.test(message))
-    assert.ok(messages.length > 15, 'the table was not found')
-    const pieces = messages.flatMap(message => message.split('…').map(piece => piece.trim()))
-    assert.deepEqual(
-      pieces.filter(piece => !sources.includes(piece)),
-      [],
-    )
-  })
 
   it('the pages name metrics that exist', () => {
     const names = new Set(
@@ -193,6 +179,10 @@ describe('the manual', () => {
 
   it('the index of the decision records is up to date', () => {
     assert.equal(read('docs/internals/adr/README.md'), adrIndex(), 'run: npm run docs:adr')
+  })
+
+  it('the lists of commands, routes, alerts and metrics are up to date', async () => {
+    for (const [path, text] of Object.entries(await referencePages())) assert.equal(read(path), text, 'run: npm run docs:reference')
   })
 
   it('the guides have the words that users search for', () => {

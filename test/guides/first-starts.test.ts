@@ -8,7 +8,7 @@ import { root } from '../support/source-scan.ts'
 import { assertRestartSkipsNothing } from './restarted-consumer.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const guides = ['GETTING-STARTED', 'MINIO', 'BUCKET', 'KUBERNETES', 'KAFKAJS', 'EMBEDDING', 'PRODUCTION', 'CLUSTERS'].map(
+const guides = ['GETTING-STARTED', 'MINIO', 'STORES', 'KUBERNETES', 'KAFKAJS', 'EMBEDDING', 'PRODUCTION', 'CLUSTERS'].map(
   name => `docs/${name}.md`,
 )
 const START =

@@ -26,7 +26,6 @@ const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   'docs/KUBERNETES.md': { 'helm upgrade': /^--reuse-values/, 'helm template': /^/ },
   'docs/UPGRADING.md': { 'helm template': /^--set/ },
   'docs/EMBEDDING.md': { node: /^--no-osr/ },
-  'docs/LOG-MESSAGES.md': { 'kafka-configs': /^--delete-config/ },
   'bench/README.md': { 'node bench/table-latency.ts': /^--(rates|warmup|runs)$/, 'npm run bench --': /^/ },
   'docs/internals/TESTING.md': {
     'node test/simulation/main.ts': /^--mode/,

@@ -1,5 +1,4 @@
 /** Four MinIO processes that form one pool, and nginx in front of them with the configuration that the manual shows. */
-import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -11,12 +10,10 @@ import { buildMinio, freePort } from '../../scripts/minio.ts'
 import { bucket, createBucket, credentials } from '../../scripts/s3-bucket.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { S3Signer } from '../../storage/objects/s3/signer.ts'
-import { blockOf } from '../guides/pages.ts'
 import { eventually } from '../support/broker.ts'
 
 export const WAIT_MS = 300_000
 const recipe = readFileSync(join(import.meta.dirname, '../../examples/minio-nginx/minio.conf'), 'utf8')
-assert.equal(blockOf('docs/MINIO.md', 'upstream minio').text, recipe, 'docs/MINIO.md must show examples/minio-nginx/minio.conf')
 
 /** nginx with its defaults: it has no health checks, and repeats a broken request at the next host. */
 const plain = `${/^upstream[^]*?^}/m.exec(recipe)![0]}

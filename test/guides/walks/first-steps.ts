@@ -39,25 +39,10 @@ export const walks: Walks = {
     await stop()
 
     await reader.block('sum(amount)', { soon: /'fr', 7\.5/ })
-    await reader.block('import DeltaTable', { prints: /'country': 'de'/ })
 
     reader.write('bayou.yaml', 'log.level: debug\n')
     await reader.block('# a flag')
     await reader.inline('bayou config', { prints: /^table\.flush\.interval\.ms +60000/m })
-    await reader.block('--processes 3')
-    await reader.block('--node-id 3', { joins: true })
-    await reader.inline('bayou cluster', { soon: /(?:^\d +127\.0\.0\.1:.* ready [^]*){4}/m })
-  },
-
-  async 'docs/BUCKET.md'(reader) {
-    await reader.block('--contract', { prints: /passes all 16 compatibility checks[^]*^0 errors/m })
-    const log = await reader.block('bayou serve')
-    await reader.block('produce orders', { prints: /^fr,3\.5/m })
-    await reader.sh(`kill -9 ${/"pid":(\d+)/.exec(log)![1]}`)
-    await reader.block('bayou serve')
-    await reader.sh("bayou sql 'SELECT country, amount FROM orders'", { prints: /^country,amount\r?\nfr,3\.5\r?$/m })
-    await reader.block('DeltaTable', { prints: /^\[\{'country': 'fr', 'amount': 3\.5\}\]$/m })
-    await reader.inline('bayou cost', { prints: /^total /m })
   },
 
   async 'docs/CONCEPTS.md'(reader) {

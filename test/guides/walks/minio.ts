@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { createServer } from 'node:https'
 import { createAuthority } from '../../support/certificates.ts'
+import { blockOf } from '../pages.ts'
 import type { Reader } from '../reader.ts'
 import { assertRestartSkipsNothing } from '../restarted-consumer.ts'
 import type { Walks } from './walk.ts'
@@ -11,7 +12,7 @@ import type { Walks } from './walk.ts'
 /** The steps that follow each start. `to` replaces addresses of the page. */
 export async function useTrial(reader: Reader, to = (text: string): string => reader.local(text)): Promise<void> {
   await reader.verbatim(to('curl -sS http://127.0.0.1:9644/health/ready --fail'), { soon: /^/ })
-  reader.write('block.js', to(reader.text("groupId: 'readers'")))
+  reader.write('block.js', to(blockOf('README.md', "from 'kafkajs'").text))
   await reader.verbatim('node block.js', { prints: /^\{"country":"fr","amount":3\.5\}$/m })
   reader.write('table.py', to(reader.text('import DeltaTable')))
   // Without the variables of the other walks' store.
@@ -40,12 +41,8 @@ export const walks: Walks = {
     await reader.stopBrokers()
     const stopTrial = reader.beside(reader.text('npm run minio'))
     try {
-      reader.save('prometheus.yaml', '# prometheus.yaml')
-      const stopPrometheus = reader.beside(reader.text('--config.file'))
       await useTrial(reader)
       await reader.block('CREATE SECRET', { prints: /'fr', 3\.5/ })
-      await reader.block('api/v1/query', { soon: /"__name__":"bayou_ready".*"1"\]/ })
-      await stopPrometheus()
     } finally {
       assert.match(await stopTrial(), /"msg":"stopped"/)
     }

@@ -1,5 +1,5 @@
 import { walkKubernetes } from '../kubernetes.ts'
-import { produce } from './walk.ts'
+import { consume, produce } from './walk.ts'
 import type { Walks } from './walk.ts'
 
 export const walks: Walks = {
@@ -46,6 +46,9 @@ export const walks: Walks = {
   },
 
   async 'docs/CLUSTERS.md'(reader) {
+    await reader.inline('bayou serve --processes 3')
+    await reader.sh('bayou cluster', { soon: /(?:^\d +127\.0\.0\.1:.* ready [^]*){3}/m })
+
     const [first, second] = reader.text('--node-id 2').split('\n')
     await reader.sh(first!)
     await reader.sh(second!, { joins: true })
@@ -67,7 +70,10 @@ export const walks: Walks = {
 
   async 'docs/STORES.md'(reader) {
     await reader.block('--contract', { prints: /passes all 16 compatibility checks/ })
-    await reader.sh(`bayou serve --store s3://bucket/prefix --profile balanced\n${produce('orders', 'first-order')}`)
+    const log = await reader.block('bayou serve')
+    await reader.sh(`${produce('orders', 'first-order')}\nkill -9 ${/"pid":(\d+)/.exec(log)![1]}`)
+    await reader.sh(`bayou serve --store s3://bucket/prefix --profile balanced\n${produce('orders', 'second-order')}`)
+    await reader.sh(consume('orders', 2), { prints: /first-order[^]*second-order/ })
     await reader.block('bayou cost', { prints: /^total +\d[^]*a budget of \$140/m })
     await reader.sh('bayou cost --metrics http://127.0.0.1:9644/metrics --seconds 1 --store s3://bucket/prefix', {
       prints: /of requests and \d+ objects/,
@@ -85,8 +91,12 @@ export const walks: Walks = {
     await reader.block('bayou cluster', { soon: / {2}ready / })
   },
 
-  async 'docs/LOG-MESSAGES.md'(reader) {
+  async 'docs/MONITORING.md'(reader) {
     await reader.sh('bayou serve')
+    reader.save('prometheus.yaml', '# prometheus.yaml')
+    const stopPrometheus = reader.beside(reader.text('--config.file'))
+    await reader.block('api/v1/query', { soon: /"__name__":"bayou_ready".*"1"\]/ })
+    await stopPrometheus()
     await reader.block('broker-loggers', { prints: /Completed updating config/ })
   },
 }
