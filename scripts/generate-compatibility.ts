@@ -130,7 +130,7 @@ export function compatibilityDocument(): string {
     '## Clients',
     'The pages for [kafkajs](KAFKAJS.md) and for [other clients](CLIENTS.md) have their settings. The table counts the cases that pass in the suite of each client.',
     clientTable(),
-    'The options of kafkajs, librdkafka and Java are [compared with Apache Kafka](internals/TESTING.md#options-of-clients). With several brokers, a fetch of kafkajs waits for at most three seconds, whatever its `maxWaitTimeInMs`, and less until the first heartbeat of the consumer.',
+    'The options of kafkajs, librdkafka and Java are [compared with Apache Kafka](internals/TESTING.md#compatibility). With several brokers, a fetch of kafkajs waits for at most three seconds, whatever its `maxWaitTimeInMs`, and less until the first heartbeat of the consumer.',
     'These clients, kafkajs and @platformatic/kafka work with TLS, client certificates, the four SASL mechanisms and ACLs. Kafka Streams 4.4.0 works with `group.protocol=streams` and `exactly_once_v2`. ' +
       'The .NET client (Confluent.Kafka) is built on librdkafka, but has not been tried itself.',
     '## Schema registry',

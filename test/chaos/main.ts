@@ -1,6 +1,6 @@
 /**
  * Plays the model of test/together/ for hours on one cluster of three brokers and MinIO, under a steady load, with an upgrade from
- * the last release and a rollback to it (docs/internals/TESTING.md, "Hours of chaos"). Needs Linux, Python, Go, a JDK and Maven.
+ * the last release and a rollback to it. Needs Linux, Python, Go, a JDK and Maven.
  *
  *   node test/chaos/main.ts [--minutes 120] [--seed 1] [--recovery-seconds 30] [--without-upgrade] [--keep]
  *

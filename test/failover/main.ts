@@ -1,6 +1,6 @@
 /**
- * Applications with kafkajs, Java, librdkafka and franz-go run through the faults of faults.ts, against three broker processes on MinIO
- * (docs/internals/TESTING.md, "Real processes"). Needs Python, Go, a JDK and Maven, and brings the libraries itself.
+ * Applications with kafkajs, Java, librdkafka and franz-go run through the faults of faults.ts, against three broker processes on MinIO.
+ * Needs Python, Go, a JDK and Maven, and brings the libraries itself.
  *
  *   node test/failover/main.ts [--fault-seconds 60] [--only 'SIGSTOP|rolling'] [--clients 'java|franz'] [--rounds 1] [--keep]
  *                              [--balancer [--parcels] | --upgrade | --kafka] [--zones] [--defaults] [--ingress]

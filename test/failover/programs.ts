@@ -17,7 +17,7 @@ export interface Client {
   readonly name: string
   /** Returns the command of its application (history.ts), which takes the brokers, the name and the zone as further arguments. */
   readonly build: () => Promise<string[]>
-  /** Errors that this client leaves to the application, whatever its settings (docs/internals/TESTING.md, "Real processes"). */
+  /** Errors that this client leaves to the application, whatever its settings. */
   readonly unhandled?: Partial<Record<Symptom, RegExp>>
   /** It may stand still for as long as one of these brokers accepts connections and returns no response. */
   readonly waitsFor?: readonly Mute[]

@@ -27,14 +27,7 @@ const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   'docs/UPGRADING.md': { 'helm template': /^--set/ },
   'docs/EMBEDDING.md': { node: /^--no-osr/ },
   'bench/README.md': { 'node bench/table-latency.ts': /^--(rates|warmup|runs)$/, 'npm run bench --': /^/ },
-  'docs/internals/TESTING.md': {
-    'node test/simulation/main.ts': /^--mode/,
-    'node test/chaos/main.ts': /^--(minutes|recovery-seconds)/,
-    'node test/reference/main.ts': /^--(jobs|targets|compare)/,
-    'node .ci/main.ts': /^--(all|without-data|report)$/,
-    'node test/living/main.ts': /^--(all-readers|all-cases|transactions|overtaken|overwriting)$/,
-    'node test/failover/main.ts': /^/,
-  },
+  'docs/internals/TESTING.md': { 'node .ci/main.ts': /^/ },
 }
 const placeholders: Readonly<Record<string, string>> = { N: '1', S: '1', W: '4', POSITION: 'earliest' }
 /** These look like settings, and are arguments of functions, queries of URLs, labels, stored or logged text, parts of client ids, or belong to other programs. */

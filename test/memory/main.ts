@@ -1,6 +1,6 @@
 /**
- * Floods one broker in a memory cgroup, beside queries, a derived topic, a current-state table and backups, and prints the peak of its memory
- * (docs/internals/TESTING.md, "A full container"). Fails if a process is killed, or a job fails without a reason.
+ * Floods one broker in a memory cgroup, beside queries, a derived topic, a current-state table and backups, and prints the peak of its memory.
+ * Fails if a process is killed, or a job fails without a reason.
  *
  *   node test/memory/main.ts --cgroup FOLDER [--seconds 60] [-- FLAGS OF THE BROKER]
  */

@@ -1,4 +1,4 @@
-/** Plays seeded scripts of all operations, and compares every result with the model. docs/internals/TESTING.md describes it. */
+/** Plays seeded scripts of all operations, and compares every result with the model. */
 import { parseArgs } from 'node:util'
 import { DeltaReader } from '../support/delta-reader.ts'
 import { play } from './play.ts'

@@ -1,5 +1,5 @@
 /**
- * Compares Bayou with Apache Kafka for tuned clients (docs/internals/TESTING.md, "Options of clients"). Needs Maven, a JDK and Python.
+ * Compares Bayou with Apache Kafka for tuned clients. Needs Maven, a JDK and Python.
  *
  *   node test/clients/options/main.ts [--seed N] [--only REGEXP] [--scene REGEXP] [--brokers 1|3] [--at-once N] [--last-release] [--verbose]
  */

@@ -1,5 +1,5 @@
 /**
- * One run for the rule that slowness makes Bayou slow, and nothing else (docs/internals/TESTING.md, "Slowness"): nothing is lost, no process ends
+ * One run for the rule that slowness makes Bayou slow, and nothing else: nothing is lost, no process ends
  * unless it is killed, and soon after the trouble all topics take records and all processes are ready.
  */
 import { isLive } from '../../../storage/journal/cluster-state.ts'
