@@ -134,22 +134,31 @@ interface Start {
   readonly upserted: StepParts['upserted']
 }
 
-/** Returns what the next upsert will do, if that fits into one step. Otherwise notes the lack, or refuses if no rows are stored. */
-function startOf({ topic, current, values, limits, lacks }: MaintainedTopic, source: Source, progress: TypingProgress | null): Start {
+/** Returns what the next upsert will do, if that fits into one step. Otherwise notes the lack, or refuses if no table is kept. */
+function startOf(maintained: MaintainedTopic, source: Source, progress: TypingProgress | null): Start {
+  const { topic, current, values, limits, uses, lacks, passing } = maintained
   const { state, fields } = source
   const whole = (): BacklogStep => new Backlog(state, topic.partitions, () => 0).take(limits)
-  const warn = (why: string): void => void lacks.push(`Rows of current.${topic.name} may lack values until ${why}.`)
+  const lacksValues = (until: string): string => `Rows of current.${topic.name} may lack values until ${until}.`
+  const inOneStep = (backlog: Backlog): BacklogStep => {
+    const [waiting, step] = [backlog.rows, backlog.take(limits)]
+    if (!step.isLast) passing.push(`current.${topic.name} lacks about ${waiting} records that are not merged into its table yet. Try again.`)
+    return step.isLast ? step : noRecords
+  }
   const isTyping = progress !== null && progress.files > 0
   const partitions = Array.from({ length: topic.partitions }, (_, partition) => partition)
-  if (isTyping) warn(`its topic is typed again: bayou table ${topic.name} shows how far that is`)
-  if (current === null) {
-    const [step, isDue] = [whole(), currentTableOf(topic) !== null]
+  const stored = current && storedIn(current, topic.name)
+  const hasOtherColumns =
+    stored !== null && ((progress !== null && hasChangedColumns(stored.facts, state)) || hasReturnedToBytes(stored, source, values))
+  if (isTyping && (hasOtherColumns || dependsOnBackfill(progress, state, uses)))
+    (progress.problem === undefined ? passing : lacks).push(lacksValues(`its topic is typed again: bayou table ${topic.name} shows how far that is`))
+  if (current === null || stored === null) {
+    const isDue = currentTableOf(topic) !== null
+    const step = isDue ? inOneStep(new Backlog(state, topic.partitions, () => 0)) : whole()
     const refusal = (why: string, hint: string): SqlError =>
       new SqlError('unsupported', `current.${topic.name} cannot be served: ${why}`, hint)
     const setConfig = `Run bayou topics alter ${topic.name} --config bayou.current.table=true`
-    if (!step.isLast && isDue)
-      throw refusal('its current-state table is still being built', `bayou table ${topic.name} shows when it has its first commit.`)
-    if (!step.isLast)
+    if (!step.isLast && !isDue)
       throw refusal(
         `without bayou.current.table=true, its topic may have at most ${limits.rows} records and ${limits.bytes} bytes`,
         setConfig,
@@ -161,30 +170,33 @@ function startOf({ topic, current, values, limits, lacks }: MaintainedTopic, sou
         `${setConfig}, which builds the table from the records that remain.`,
       )
     if (hasLost)
-      lacks.push(`current.${topic.name} may lack keys: its topic does not begin at offset 0, and its table is not made yet. Try again.`)
+      passing.push(`current.${topic.name} may lack keys: its topic does not begin at offset 0, and its table is not made yet. Try again.`)
     return { stored: emptyFor(source), isAnew: true, step, upserted: [] }
   }
 
-  const stored = storedIn(current, topic.name)
   const upsertedOf = (partition: number): number => current.txns.get(appIds.partition(partition)) ?? 0
   if (mayHaveLost(state, topic, upsertedOf))
-    lacks.push(
+    passing.push(
       `current.${topic.name} may lack changes: retention or compaction has passed records that are not merged into its table yet. Try again.`,
     )
-  const hasOtherColumns = (progress !== null && hasChangedColumns(stored.facts, state)) || hasReturnedToBytes(stored, source, values)
   if (!isTyping && hasOtherColumns) {
     const step = whole()
     const getsRows = stored.facts.shape === 'records' && shapeOf(state.metadata, fields, stored.facts.isDatabase).kind !== 'records'
     if (step.isLast && getsRows && hasFirstRecords(state, topic) && withEdits(stored.facts, state).isEdited !== true)
       return { stored: emptyFor(source), isAnew: true, step, upserted: [] }
     if (step.isLast) return { stored, isAnew: false, step, upserted: partitions.map(partition => [partition, upsertedOf(partition)]) }
-    warn('the new columns of its topic are merged into its table')
+    passing.push(lacksValues('the new columns of its topic are merged into its table'))
   }
-  const backlog = new Backlog(state, topic.partitions, upsertedOf)
-  const waiting = backlog.rows
-  const step = backlog.take(limits)
-  if (!step.isLast) lacks.push(`current.${topic.name} lacks about ${waiting} records that are not merged into its table yet. Try again.`)
-  return { stored, isAnew: false, step: step.isLast ? step : noRecords, upserted: [] }
+  return { stored, isAnew: false, step: inOneStep(new Backlog(state, topic.partitions, upsertedOf)), upserted: [] }
+}
+
+/** A backfill that only changes the types of some columns concerns no statement that reads others. Any field of an envelope may decide on a row. */
+function dependsOnBackfill({ stale, changing }: TypingProgress, { metadata }: TableState, uses: readonly TableUse[]): boolean {
+  const rowPrefixes = envelopesOf(metadata).flatMap(outer => ['before', 'after'].map(name => [...outer, name, ''].join('.')))
+  const isOfRow = (path: string): boolean => (rowPrefixes.length === 0 ? !path.startsWith('_') : rowPrefixes.some(prefix => path.startsWith(prefix)))
+  if (stale.length > 0 || changing.length === 0 || !changing.every(isOfRow)) return true
+  const flaw = { text: '', causes: [], columns: changing.flatMap(path => path.split('.')) }
+  return uses.some(use => use.stars.length + use.rowNames.length > 0 || isRead(flaw, use, []))
 }
 
 function isCompacted(topic: TopicRecord): boolean {

@@ -63,8 +63,8 @@ export interface Answer {
   /** What the result is known to lack, each with its remedy. */
   readonly lacks: string[]
   readonly suggestions: Suggestion[]
-  /** The topics whose running backfill may remove some of the lacks. */
-  readonly backfilled: readonly string[]
+  /** Whether a running backfill or upsert may remove some of the lacks. */
+  readonly mayPass: boolean
 }
 
 /** A table name in the statement, in one spelling. */
@@ -122,6 +122,7 @@ async function answer(
   for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true, hasMessages: hasTypedRows(source) })
   const warnings: string[] = []
   const lacks: string[] = []
+  const passing: string[] = []
   const definitions: string[] = []
   const renames: Rename[] = []
   const views: TopicView[] = []
@@ -130,7 +131,7 @@ async function answer(
     const { rows: all, table, current } = sources.get(topic.id)!
     const formats = topics.formatsOf(topic)
     const uses = inspection.tableUses.filter(use => pathText(use.table) === pathText(name.path))
-    const common = { job, topic, table, uses, warnings, lacks }
+    const common = { job, topic, table, uses, warnings, lacks, passing }
     const ofMaintained = { ...common, id: `bayou current ${index}`, limits: topics.stepLimits, values: formats.values }
     const maintained = (await view.maintained?.({ ...ofMaintained, layouts: topics.layouts, current: current ?? null })) ?? null
     const rows = maintained?.records ?? view.narrow?.(all, table) ?? all
@@ -177,9 +178,9 @@ async function answer(
     truncated: cutAt !== null,
     tables,
     warnings,
-    lacks,
+    lacks: [...passing, ...lacks],
     suggestions: checked.suggestions,
-    backfilled: checked.backfilled,
+    mayPass: checked.mayPass || passing.length > 0,
   }
 }
 

@@ -30,6 +30,8 @@ export interface MaintainedTopic {
   readonly warnings: string[]
   /** What the answer is known to lack, each with its remedy. An entry refuses the query. */
   readonly lacks: string[]
+  /** Like `lacks`, for those that a running backfill or upsert removes. The query waits for that. */
+  readonly passing: string[]
   /** A name that is unique within the job. */
   readonly id: string
   /** The state of the topic's current-state table, no newer than `table`. Null if there is no such table. */

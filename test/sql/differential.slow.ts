@@ -3,7 +3,7 @@
  * seeds, with commas. And a healthy topic is never refused.
  */
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ApiError } from '../../src/http/api/contract/api-error.ts'
@@ -15,7 +15,7 @@ const cluster = await startCluster(1, patient)
 const api = apiAt(urlOf(cluster.brokers[0]!))
 
 const send = (topic: string, values: readonly (string | null)[]) =>
-  api.call('POST /topics/:topic/records', { topic, records: values.map(value => ({ value })) })
+  api.call('POST /topics/:topic/records', { topic, records: values.map(value => ({ key: randomUUID(), value })) })
 
 /** Kinds of values, as JSON. */
 const kinds = {
@@ -138,8 +138,8 @@ test('each answer about messy JSON is right or refused', async t => {
   assert.ok(counts.right > 2 * counts.INCOMPLETE, JSON.stringify(counts))
 })
 
-test('steady traffic is never refused beside backfills, merges and derived topics', async () => {
-  const configs = { 'bayou.value.format': 'auto', 'bayou.table.flush.interval.ms': '1000' }
+test('steady traffic is never refused beside backfills, merges, upserts and derived topics', async () => {
+  const configs = { 'bayou.value.format': 'auto', 'bayou.table.flush.interval.ms': '1000', 'bayou.current.table': 'true' }
   await api.call('POST /topics', { name: 'steady', partitions: 2, configs })
   let sent = 0
   const produce = async (count: number, more: () => object): Promise<void> => {
@@ -167,6 +167,7 @@ test('steady traffic is never refused beside backfills, merges and derived topic
       isLast = seen.backfill && seen.merge
       for (const item of [
         'count(amount + 1) FROM steady',
+        'count(amount + 1) FROM current.steady',
         'count(note) * 2 FROM steady',
         'count(id) FROM slimmer',
         'count(value) FROM slim',

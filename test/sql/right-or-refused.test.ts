@@ -1,5 +1,6 @@
 /** A query gives the answer that the messages have, or the error INCOMPLETE with advice that works. */
 import assert from 'node:assert/strict'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { test } from 'node:test'
 import type { ApiError } from '../../src/http/api/contract/api-error.ts'
 import { apiAt, refused, startCluster, urlOf } from '../admin/support.ts'
@@ -7,7 +8,7 @@ import { avro, base64, withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'
 import { patient, rowsOf } from './support.ts'
 
-const cluster = await startCluster(1, { ...patient, '--table-flush-interval-ms': '60000' })
+const cluster = await startCluster(1, { ...patient, '--table-flush-interval-ms': '60000', '--sql-memory-bytes': String(2 ** 28) })
 const api = apiAt(urlOf(cluster.brokers[0]!))
 const registry = new RestClient(urlOf(cluster.brokers[0]!))
 
@@ -149,4 +150,23 @@ test('a derived topic that is behind is waited for, and one that is not running 
   await advised('SELECT count(*) FROM clean', /clean is paused/)
   await advised('SELECT count(*) FROM cleaner', /stems from clean, which is paused/)
   assert.equal((await api.call('POST /topics/:topic/erasures/preview', { topic: 'cleaner', where: 'id = 1' })).records, 2)
+})
+
+test('the current state is refused only for the column that a stopped backfill has not widened', async () => {
+  await create('levels', ['{"id":1,"n":1}'], { 'cleanup.policy': 'compact', 'bayou.table.retype.bytes.max': '0' })
+  await expect('SELECT sum(n) FROM current.levels', [1])
+  await send('levels', '{"id":2,"n":2.5}', '{"id":3,"n":3}')
+  await expect('SELECT count(*), sum(id) FROM current.levels', [2, 5])
+  for (const items of ['sum(n)', '*']) await advised(`SELECT ${items} FROM current.levels`, /may lack values/)
+})
+
+test('a current-state table that is behind by more than one step is waited for', async () => {
+  await api.call('POST /topics', { name: 'burst', configs: { 'bayou.value.format': 'bytes', 'bayou.current.table': 'true' } })
+  for (let burst = 1; burst <= 2; burst++) {
+    for (let part = 0; part < 5; part++) {
+      const records = Array.from({ length: 8 }, () => ({ key: randomUUID(), value: base64(randomBytes(500_000)) }))
+      await api.call('POST /topics/:topic/records', { topic: 'burst', records })
+    }
+    await expect('SELECT count(*) FROM current.burst', [burst * 40])
+  }
 })

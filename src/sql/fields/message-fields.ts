@@ -56,8 +56,8 @@ export interface Checked<T> {
   readonly lacks: readonly string[]
   readonly warnings: readonly string[]
   readonly suggestions: Suggestion[]
-  /** The topics whose running backfill may remove some of the lacks. */
-  readonly backfilled: readonly string[]
+  /** Whether a running backfill may remove some of the lacks. */
+  readonly mayPass: boolean
 }
 
 const UNKNOWN_NAME =
@@ -137,7 +137,7 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   }
   await add([...inspection.unsureNames, ...ofBytes.flatMap(({ uses }) => uses.flatMap(({ rowNames }) => rowNames))], unfiltered)
   const result = await run()
-  const backfilled: string[] = []
+  let mayPass = false
   for (const view of views) {
     const joined = whole.get(view)!.map(({ path }) => path.join('\0'))
     const isOpen = (column: Column): boolean => !joined.includes(pathIn(view, column)?.join('\0') ?? '')
@@ -145,11 +145,11 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
     const ofColumns = await columnLacks(parts, view, isOpen)
     found.push(added.get(view) ?? {}, ofColumns, ofText)
     const { files = 0, problem } = view.progress ?? {}
-    if (ofColumns.lacks.length > 0 && files > 0 && problem === undefined) backfilled.push(view.topic)
+    mayPass ||= ofColumns.lacks.length > 0 && files > 0 && problem === undefined
   }
   const { lacks, warnings, choices } = joinedFindings(...found)
   if (choices.length > 0) for (const view of views) await show(view, [])
-  return { result, lacks, warnings, backfilled, suggestions: await suggestionsFor(job, sql, choices) }
+  return { result, lacks, warnings, mayPass, suggestions: await suggestionsFor(job, sql, choices) }
 }
 
 function storesBytes({ hasRecords, table }: TopicView): boolean {

@@ -1,6 +1,5 @@
 /** SQL over topics: checks which topics a caller may query, locates their tables, and converts the errors of src/sql/ to API errors. */
 import { DeltaError } from '../../../../storage/delta/errors.ts'
-import { typingProgress } from '../../../../storage/delta/typing-progress.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { topicByName } from '../../../../storage/journal/state.ts'
@@ -67,6 +66,8 @@ interface Attempt {
 
 /** How long a query that allows an incomplete result waits for a derived topic. */
 const BRIEF_WAIT_MS = 2000
+/** The first pause before a query is repeated because a backfill or an upsert is running. */
+const RETRY_MS = 250
 const WAY_OUT = 'To get the result anyway, add --allow-incomplete, or allowIncomplete in the API.'
 
 export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = {
@@ -116,7 +117,7 @@ async function resultOf(
   { sql, since, limit, allowIncomplete = false }: Checked<'POST /sql'>,
   context: BrokerContext,
   file?: ResultFile,
-): Promise<Omit<Answer, 'backfilled' | 'lacks' | 'suggestions'> & { elapsedMs: number }> {
+): Promise<Omit<Answer, 'mayPass' | 'lacks' | 'suggestions'> & { elapsedMs: number }> {
   const startMs = context.clock.monotonic()
   const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since), file, allowIncomplete }
   const [long, { columns, rows, truncated, tables, warnings }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
@@ -126,7 +127,7 @@ async function resultOf(
 
 /**
  * Runs a query with the caller's rights. `checked` is a further statement that must parse: an erasure uses it to prove that its condition
- * is an expression by itself. Derived topics and backfills are waited for outside of the job, which would hold up other queries. Throws
+ * is an expression by itself. Derived topics, backfills and upserts are waited for outside of the job, which would hold up other queries. Throws
  * ApiError.
  */
 export async function answerQuery(query: Query, context: BrokerContext, checked?: string): Promise<Answer> {
@@ -150,11 +151,8 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
   try {
     if (!isErasure) await Promise.all(likely.map(({ id }) => catchUp.of(id)))
     let { found, answer } = await parts.sql.run(attempt, signal, caller.holder)
-    while (answer.backfilled.length > 0 && allowIncomplete !== true) {
-      const waiting = found.topics.filter(({ name }) => answer.backfilled.includes(name))
-      if ((await catchUp.until(() => filesToBackfill(waiting, context))) > 0 || catchUp.isOver) break
-      ;({ found, answer } = await parts.sql.run(attempt, signal, caller.holder))
-    }
+    for (let pauseMs = RETRY_MS; answer.mayPass && allowIncomplete !== true && (await catchUp.pause(pauseMs)); pauseMs *= 1.5)
+      ({ found, answer } = await parts.sql.run(attempt, signal, caller.holder))
     found.warnings.push(...(await failureWarnings(chainOf(found.topics, broker), context)).values())
     const hidden = hidingSources(found.topics, context)
     const lacks = [...new Set([...found.lacks.map(hidden), ...answer.lacks])]
@@ -211,17 +209,6 @@ function topicsFor(context: BrokerContext, { topics, warnings, lacks }: Found, o
       }
     },
   }
-}
-
-/** The files that running backfills of these topics have left. */
-async function filesToBackfill(topics: readonly TopicRecord[], { parts }: BrokerContext): Promise<number> {
-  let left = 0
-  for (const topic of topics) {
-    const { state } = await openTable(topic, parts)
-    const progress = state && typingProgress(state, formatsOf(topic, parts.broker.config).values)
-    if (progress !== null && progress.problem === undefined) left += progress.files
-  }
-  return left
 }
 
 /**

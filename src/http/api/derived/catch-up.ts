@@ -20,23 +20,25 @@ export class CatchUp {
     this.#deadlineMs = context.clock.monotonic() + waitMs
   }
 
-  get isOver(): boolean {
-    return this.#context.clock.monotonic() >= this.#deadlineMs
-  }
-
   /** Returns a lack for each topic of the chain that is still behind. One that is not running is not waited for. */
   of(id: TopicId): Promise<string[]> {
     if (!this.#waits.has(id)) this.#waits.set(id, this.#await(id))
     return this.#waits.get(id)!
   }
 
+  /** Sleeps, but not beyond the deadline. Returns false if the time was up before, or if the request or the broker has ended. */
+  async pause(ms: number): Promise<boolean> {
+    const { clock, signal, parts } = this.#context
+    const [leftMs, ended] = [this.#deadlineMs - clock.monotonic(), AbortSignal.any([signal, parts.stopping])]
+    if (leftMs > 0) await clock.sleep(Math.min(ms, leftMs), ended)
+    return leftMs > 0 && !ended.aborted
+  }
+
   /** Asks `left` until it returns 0 or the time is up. Returns its last result. */
-  async until(left: () => Promise<number>): Promise<number> {
-    const { clock, signal } = this.#context
+  async #until(left: () => Promise<number>): Promise<number> {
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(PAUSE_MS_MAX, pauseMs * 1.5)) {
       const count = await left()
-      if (count === 0 || clock.monotonic() + pauseMs >= this.#deadlineMs) return count
-      await clock.sleep(pauseMs, signal)
+      if (count === 0 || !(await this.pause(pauseMs))) return count
     }
   }
 
@@ -59,7 +61,7 @@ export class CatchUp {
         { isCommitted },
       )
     const untilAt = (ends: readonly number[], reached: () => Promise<number[]>): Promise<number> =>
-      this.until(async () => (isRunning() ? (await reached()).reduce((sum, offset, at) => sum + Math.max(0, ends[at]! - offset), 0) : 0))
+      this.#until(async () => (isRunning() ? (await reached()).reduce((sum, offset, at) => sum + Math.max(0, ends[at]! - offset), 0) : 0))
     const status = `see bayou derive status ${topic.name}`
     try {
       let lag = 0
