@@ -14,6 +14,7 @@ import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
 import { hasTypedRows, withMessages, withMessagesOfKeys } from './fields/messages.ts'
 import { withMessageFields } from './fields/message-fields.ts'
+import { JSON_OF_BYTES } from './fields/other-columns.ts'
 import { topicViewOf } from './fields/topic-view.ts'
 import type { FieldServices, TopicView } from './fields/topic-view.ts'
 import type { Job } from './job.ts'
@@ -166,7 +167,7 @@ async function answer(
   await file?.take(isInFile === true ? join(job.folder, resultPath) : null)
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
   if (views.some(({ hasRecords }) => hasRecords) && (await job.bytesAmong(inspection.readAsJson, renamed)).length > 0)
-    warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')
+    warnings.push(JSON_OF_BYTES)
   const tables = Array.from(sources.values(), ({ topic, table, current }) => ({
     name: topic.name,
     version: table.version,

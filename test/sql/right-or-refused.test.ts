@@ -120,11 +120,23 @@ test('an ambiguous name is refused, with a statement for each meaning', async ()
     "SELECT count(*) /* é */ FROM events WHERE timestamp < '2021-01-01'",
     `SELECT count(e.id) FROM events AS e WHERE e."timestamp" < '2021-01-01';`,
     `SELECT count(*) FROM (SELECT timestamp FROM events) WHERE timestamp < '2021-01-01'`,
+    `WITH e AS (FROM events) SELECT count(*) FROM e WHERE timestamp < '2021-01-01'`,
+    `SELECT count(*) FROM events a, events b WHERE a.timestamp = b.timestamp AND b.timestamp < '2021-01-01'`,
   ])
     assert.deepEqual(await advised(sql, /"timestamp" of events is ambiguous/), [[[1]], [[0]]], sql)
+  assert.deepEqual(await advised('SELECT count(*) FROM events a JOIN events USING (timestamp)', /is ambiguous/), [[[1]]])
   const erased = async (where: string) => (await api.call('POST /topics/:topic/erasures/preview', { topic: 'events', where })).records
   assert.deepEqual([await erased('id = 1'), await erased('value_offset = 7'), await erased('record."offset" = 7')], [1, 1, 0])
   await assert.rejects(erased('"offset" = 7'), { code: 'INCOMPLETE', hint: undefined, suggestions: [] })
+})
+
+test('a member of bytes is refused, since it would be NULL', async () => {
+  await create('raw_json', ['{"user":{"id":7}}'])
+  for (const item of ["value ->> '$.user.id'", "value::JSON ->> '$.user.id'", "r.value -> 'user' ->> 'id'"])
+    assert.deepEqual(await advised(`SELECT ${item} FROM raw_json r`, /need decode/), [[['7']]], item)
+  const preview = api.call('POST /topics/:topic/erasures/preview', { topic: 'raw_json', where: "(value ->> '$.user.id') = '7'" })
+  await assert.rejects(preview, { code: 'INCOMPLETE' })
+  await expect("SELECT value ->> 'id' FROM (SELECT e.* FROM raw_json r, json_each(decode(r.value)) e)", ['7'])
 })
 
 test('a cast that escapes, an unknown schema and an ignored since are refused', async () => {

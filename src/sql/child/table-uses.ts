@@ -243,6 +243,9 @@ function mentionOf(path: readonly string[]): Mention {
 /** Says what a node does with its operands. `isUnderCondition`: another condition may turn a result of false into true. */
 function rolesIn(node: Node, isUnderCondition: boolean): (readonly [Node, Partial<Mention>])[] {
   const [type, name] = [String(node['type']), functionOf(node)]
+  if (JSON_STEPS.has(name)) return [[argumentsOf(node)[0] ?? {}, { isJson: true }]]
+  if (node['class'] === 'LAMBDA' && keysOf(child(node, 'expr')) !== null) return [[child(node, 'lhs'), { isJson: true }]]
+  if (node['class'] === 'CAST' && /^JSON$/i.test(typeOf(node))) return [[child(node, 'child'), { role: 'cast', isJson: true }]]
   if (node['class'] === 'CAST') return [[child(node, 'child'), { role: 'cast', isText: /^(VARCHAR|TEXT|STRING)$/i.test(typeOf(node)) }]]
   const operands = [
     ...['left', 'right', 'input', 'lower', 'upper'].filter(side => side in node).map(side => child(node, side)),

@@ -27,6 +27,7 @@ import {
   siblingLacks,
   siblingsOf,
   spellingLacks,
+  unparsedLacks,
   waysToNumbers,
 } from './other-columns.ts'
 import { hasFirstValues, parsedValueLacks, withLastValues } from './repeated-fields.ts'
@@ -244,11 +245,12 @@ async function textLacks(
     found.push(
       await check(parts, view, 'The bytes', async () => escapeLacks(job, view, await job.bytesAmong(inspection.castToText, renamed))),
     )
+  if (view.hasRecords) found.push(await check(parts, view, 'The bytes', () => unparsedLacks(job, view, renamed)))
   const isParsed = (added?.columns.length ?? 0) > 0 || decodesValue
   const top = messageColumns(view.table.fields).map(({ names }) => names[0]!)
   found.push(
     await check(parts, view, 'The names', async () =>
-      ambiguityLacks(view, storesBytes(view) ? await hiddenColumns(job, view, isParsed, services) : top),
+      ambiguityLacks(view, storesBytes(view) ? await hiddenColumns(job, view, isParsed, services) : top, sql),
     ),
     spellingLacks(
       view,

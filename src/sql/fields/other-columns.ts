@@ -18,6 +18,7 @@ import type { Column, NamedColumn } from './columns.ts'
 import type { ColumnPair } from './former-unions.ts'
 import { asOfRecord, reworded } from './rewordings.ts'
 import type { SchemaChange } from './schema-change.ts'
+import type { Mention } from './table-use.ts'
 import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
 import type { Findings, Rewording, TopicView } from './topic-view.ts'
 import { isMain, isNumeric, mayBeUnion, mentionsOf, pathIn, scalarTypeOf, takesText } from './whole-fields.ts'
@@ -55,7 +56,7 @@ export async function siblingLacks(job: Job, view: TopicView, pairs: readonly Co
   return {
     lacks: [
       `Rows of ${view.topic} have a field in another column, because its type, name or spelling differs (${listText(places)}). ` +
-        `Name both, as in coalesce. ${hasChanged ? cureOf(view) : ''}`,
+        `Name both columns. ${hasChanged ? cureOf(view) : ''}`,
     ],
     choices: Array.from(
       Map.groupBy(found, ({ column }) => column),
@@ -166,7 +167,7 @@ export function ownNamesOf({ uses, hasRecords, writtenNames }: TopicView): strin
  * Finds the names that are those of a record's own column and of a message field. `columns` are the columns that the fields of the messages
  * have, or would have.
  */
-export function ambiguityLacks(view: TopicView, columns: readonly string[]): Findings {
+export function ambiguityLacks(view: TopicView, columns: readonly string[], sql: string): Findings {
   const names = ownNamesOf(view)
   const hidden = columns.filter(column => fieldName(column) !== column && names.includes(folded(fieldName(column))))
   if (hidden.length === 0) return {}
@@ -177,6 +178,9 @@ export function ambiguityLacks(view: TopicView, columns: readonly string[]): Fin
     const found = mentions.filter(({ path }) => folded(path[0]!) === name)
     return found.flatMap(mention => reworded('', [mention], nameOf => nameOf([column, ...mention.path.slice(1)])).edits)
   })
+  // A name in USING cannot be replaced.
+  const isFixed = mentions.some(({ path, range }) => range === null && own.includes(folded(path[0]!)))
+  const ofRecord = asOfRecord(view, own, sql)
   return {
     lacks: hidden.map(column => {
       const field = identifier(fieldName(column))
@@ -185,7 +189,7 @@ export function ambiguityLacks(view: TopicView, columns: readonly string[]): Fin
         `That of the Kafka record is ${recordAlias}.${field}, with the table alias ${recordAlias}.`
       )
     }),
-    choices: [[{ label: `Use the ${own.join(' and ')} of the messages`, edits }, asOfRecord(view, own)]],
+    choices: [isFixed ? [{ ...ofRecord, edits: ofRecord.otherEdits! }] : [{ label: `Use the ${own.join(' and ')} of the messages`, edits }, ofRecord]],
   }
 }
 
@@ -212,8 +216,27 @@ export async function escapeLacks(job: Job, view: TopicView, names: readonly str
       lacks: [
         String.raw`A cast of "${name}" of ${view.topic} to text turns Köln into K\xC3\xB6ln and a quote into \x22. decode(${name}) is the text.`,
       ],
-      choices: [[reworded(`Read the ${name} as UTF-8`, casts, nameOf => `decode(${nameOf([name])}, 'replace')`)]],
+      choices: [[asUtf8(name, casts)]],
     })
   }
   return joinedFindings(...found)
+}
+
+export const JSON_OF_BYTES = 'The key and the value of a record are bytes: JSON functions need decode(value).'
+
+/** Finds that a statement takes members from the bytes of `key` or `value`. For SQL these are a JSON string, so each member is NULL. */
+export async function unparsedLacks(job: Job, view: TopicView, sql: string): Promise<Findings> {
+  const parsedOf = (name: string): Mention[] => mentionsOf(view, [name]).filter(({ isJson }) => isJson)
+  const names = ['key', 'value'].filter(name => parsedOf(name).length > 0)
+  const found: Findings[] = []
+  for (const name of await job.bytesAmong(names, sql)) {
+    const hasMembers = String.raw`regexp_matches(decode("${name}", 'replace'), '^\s*[{[]')`
+    if ((await job.select(`SELECT 1 FROM ${view.name} WHERE ${view.filter} AND ${hasMembers} LIMIT 1`, 1, 'covered')).rowCount > 0)
+      found.push({ lacks: [JSON_OF_BYTES], choices: [[asUtf8(name, parsedOf(name))]] })
+  }
+  return joinedFindings(...found)
+}
+
+function asUtf8(name: string, mentions: readonly Mention[]): Rewording {
+  return reworded(`Read the ${name} as UTF-8`, mentions, nameOf => `decode(${nameOf([name])}, 'replace')`)
 }

@@ -3,6 +3,7 @@ import type { TableReference } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
+import { withRenames } from '../renames.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { pathText, recordAlias } from './columns.ts'
 import type { Mention } from './table-use.ts'
@@ -24,12 +25,20 @@ export function reworded(
   return { label, edits }
 }
 
-/** Gives the table the alias that makes `names` those of the record. */
-export function asOfRecord({ uses, references }: TopicView, names: readonly string[]): Rewording {
+/** Gives the table the alias that makes `names` those of the record. Where it needs its own name, the alias is in a subquery. */
+export function asOfRecord({ uses, references }: TopicView, names: readonly string[], sql: string): Rewording {
   const isChanged = ({ path, table }: Mention): boolean => table.length > 0 || names.includes(folded(path[0]!))
   const mentions = uses.flatMap(use => use.mentions).filter(isChanged)
   const aliased = ({ path, start, end }: TableReference): Edit => ({ start, end, text: `${pathText(path)} AS ${recordAlias}` })
+  const replaced = names.map(identifier).map(name => `${recordAlias}.${name} AS ${name}`)
+  const wrapped = (reference: TableReference): Edit => {
+    const { path, start, end } = reference
+    const to = `(SELECT * REPLACE (${replaced.join(', ')}) FROM ${pathText(path)} AS ${recordAlias})`
+    const written = Buffer.from(sql).toString('utf8', start, end)
+    return { start, end, text: withRenames(written, [{ reference: { ...reference, start: 0, end: end - start }, to }]) }
+  }
   return {
+    otherEdits: references.map(wrapped),
     label: `Use the ${names.join(' and ')} of the Kafka record`,
     edits: [
       ...references.map(aliased),
@@ -46,12 +55,12 @@ export async function suggestionsFor(job: Job, sql: string, choices: readonly (r
   const suggestions: Suggestion[] = []
   for (const at of [0, -1]) {
     const chosen = choices.flatMap(some => some.filter(({ edits }) => edits.length > 0).at(at) ?? [])
-    const text = edited(
-      sql,
-      chosen.flatMap(({ edits }) => edits),
-    )
-    if (chosen.length > 0 && text !== suggestions[0]?.sql && (await binds(job, text)))
+    const tries = [chosen.flatMap(({ edits }) => edits), chosen.flatMap(({ edits, otherEdits = edits }) => otherEdits)]
+    for (const text of new Set(tries.map(edits => edited(sql, edits)))) {
+      if (chosen.length === 0 || text === suggestions[0]?.sql || !(await binds(job, text))) continue
       suggestions.push({ label: [...new Set(chosen.map(({ label }) => label))].join('. '), sql: text })
+      break
+    }
   }
   return suggestions
 }

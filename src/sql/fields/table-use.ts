@@ -35,6 +35,8 @@ export interface Mention {
   readonly constants: readonly (string | number)[]
   /** Whether it is cast to text. */
   readonly isText: boolean
+  /** Set if it is cast to JSON, or if a member is taken from it as from JSON. */
+  readonly isJson?: true
   /** Whether it is a whole select item, and so gives its name to a column. */
   readonly isColumn: boolean
   /** In the UTF-8 bytes of the statement. Null unless it is written as names with dots. */

@@ -70,6 +70,8 @@ export interface Edit {
 export interface Rewording {
   readonly label: string
   readonly edits: readonly Edit[]
+  /** To be used if DuckDB rejects the statement with `edits`. */
+  readonly otherEdits?: readonly Edit[]
 }
 
 /** What a check has found. Each text ends with its remedy. */
