@@ -5,6 +5,9 @@ import { KeyHashes } from '../../src/derive/key-hashes.ts'
 import { RowKeys } from '../../src/derive/row-keys.ts'
 import { changeDerivation } from '../../src/http/api/derived/changes.ts'
 import { rowKeysKey } from '../../storage/paths.ts'
+import { urlOf } from '../admin/support.ts'
+import { framed } from '../schemas/columns/support.ts'
+import { RestClient } from '../schemas/support.ts'
 import { eventually } from '../support/broker.ts'
 import { apiOf, caughtUp, clusterOf, create, derivedValues, send, statusWhen, stopped } from './support.ts'
 
@@ -202,6 +205,22 @@ test('strict derived topics', async t => {
     await api.call('PATCH /derived-topics/:topic', { topic: 'open', sql })
     await send(api, 'tickets', [{ open: false }], { key: 'a' })
     assert.equal((await pairsOf('open')).at(-1), 'a null')
+  })
+
+  await t.test('a query gets the types of the newest schema while the table of its source still has those of an older one', async () => {
+    await api.call('POST /topics', {
+      name: 'retyped',
+      partitions: 1,
+      configs: { 'bayou.value.format': 'auto', 'bayou.table.retype.bytes.max': '0' },
+    })
+    for (const type of ['bytes', 'string']) {
+      const schema = `syntax = "proto3"; message M { map<string, ${type}> m = 1; }`
+      const { id } = await new RestClient(urlOf(broker)).ok('POST /subjects/retyped-value/versions', { schemaType: 'PROTOBUF', schema })
+      await send(api, 'retyped', [framed(id, Buffer.from('000a060a016b120161', 'hex'))])
+      await api.call('POST /sql', { sql: 'SELECT count(*) FROM retyped', allowIncomplete: true })
+    }
+    const { records, failures } = await tried('SELECT coalesce(m, NULL) AS m FROM retyped')
+    assert.deepEqual([records.map(({ value }) => value), failures], [Array(2).fill('{"m":{"k":"a"}}'), []])
   })
 
   await t.test('a query of an earlier release keeps its keys, unless it tries to hide them', async () => {
