@@ -1,6 +1,7 @@
 /**
  * Reads messages of attached tables: finds the files that have the rows, decodes them in a worker thread, and keeps what a consumer reads
- * next in memory. A *chunk* is the messages of one partition that were decoded together.
+ * next in memory. A *chunk* is the messages of one partition that were decoded together. The rows of all partitions alternate in
+ * the files, so one job makes the chunks of all partitions that are about to need them.
  */
 import { lastOffset as lastOffsetOf } from '../../protocol/records/batch.ts'
 import { DeltaError } from '../delta/errors.ts'
@@ -44,13 +45,14 @@ const LARGE_CHUNK_BYTES = 32 * 1024 * 1024
 const PAGED_FILES_MAX = 64
 /** Smaller chunks are not cached: they come from consumers at the end of the log, which read them only once. */
 const CACHED_BYTES_MIN = 64 * 1024
+/** What the cache counts for a chunk beside its batches. */
+const CHUNK_OVERHEAD_BYTES = 512
 const READS_MAX = 3
 
 export class AttachedReads {
   readonly #deps: AttachedReadsDependencies
   readonly #cache: ChunkCache
-  readonly #partitions = new WeakMap<AttachedTable, Map<number, PartitionChunks>>()
-  readonly #loading = new WeakMap<AttachedTable, Map<string, Loading>>()
+  readonly #partitions = new WeakMap<AttachedTable, PartitionReads[]>()
   readonly #files = new SourceFiles()
   readonly #newest = new WeakMap<PlacedFile, Promise<number>>()
   /** Files whose row groups are read in pieces, least recently used first. */
@@ -128,10 +130,12 @@ export class AttachedReads {
     maxBytes: number,
     held: BatchMemory[],
   ): Promise<ReadRows> {
-    const chunks = this.#chunksOf(table, partition.number)
-    const cached = this.#cache.find(chunks, from, table.rowsAsOf)
+    const all = this.#readsOf(table, partition.count)
+    const reads = all[partition.number]!
+    const cached = this.#cache.find(reads.chunks, from, table.rowsAsOf)
     cached?.hold()
-    const chunk = cached ?? (await this.#load(table, partition, chunks, from, end))
+    const chunk = cached ?? (await this.#load(table, all, reads, from, end))
+    reads.lastFrom = chunk.range.from
     const batches = chunk.select(from, maxBytes, held)
     const { next } = chunk.range
     const last = batches.at(-1)
@@ -141,44 +145,55 @@ export class AttachedReads {
     return { batches, next }
   }
 
-  #chunksOf(table: AttachedTable, partition: number): PartitionChunks {
-    let partitions = this.#partitions.get(table)
-    if (partitions === undefined) this.#partitions.set(table, (partitions = new Map()))
-    let chunks = partitions.get(partition)
-    if (chunks === undefined) partitions.set(partition, (chunks = new Map()))
-    return chunks
+  #readsOf(table: AttachedTable, count: number): readonly PartitionReads[] {
+    let all = this.#partitions.get(table)
+    if (all?.length !== count) {
+      all = Array.from({ length: count }, (_, number) => ({ number, chunks: new Map(), loads: new Map(), lastFrom: -1 }))
+      this.#partitions.set(table, all)
+    }
+    return all
   }
 
   /** Consumers that wait for the same rows share their decoding, also if the table has grown since. The chunk is held for each of them. */
-  #load(table: AttachedTable, partition: Partition, chunks: PartitionChunks, from: Offset, end: Offset): Promise<Chunk> {
-    let loads = this.#loading.get(table)
-    if (loads === undefined) this.#loading.set(table, (loads = new Map()))
-    const name = `${partition.number}/${from}/${table.rowsAsOf}`
-    const known = loads.get(name)
-    if (known !== undefined) {
-      known.readers++
-      return known.chunk
-    }
-    const all = loads
-    const load = async (): Promise<Chunk> => {
-      try {
-        const rowsAsOf = table.rowsAsOf
-        const { batches, next } = await this.#decode(table, partition, from, end)
-        const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
-        const chunk = new Chunk({ from, next, batches, bytes, rowsAsOf }, loading.readers)
-        if (bytes >= CACHED_BYTES_MIN) this.#cache.add(chunk, chunks)
-        return chunk
-      } finally {
-        all.delete(name)
+  async #load(table: AttachedTable, all: readonly PartitionReads[], reads: PartitionReads, from: Offset, end: Offset): Promise<Chunk> {
+    const { rowsAsOf } = table
+    const name = `${from}/${rowsAsOf}`
+    let loading = reads.loads.get(name)
+    if (loading === undefined) {
+      const others = companionsOf(reads, all, from).filter(({ loads }) => !loads.has(name))
+      const members = [reads, ...others]
+      const readers = new Map<PartitionReads, number>()
+      const load = async (): Promise<ReadonlyMap<PartitionReads, Chunk>> => {
+        try {
+          const partition = { number: reads.number, count: all.length, others: others.map(({ number }) => number) }
+          const { next, ...decoded } = await this.#decode(table, partition, from, end)
+          const lists = [decoded.batches, ...decoded.others]
+          const isCached = bytesOf(lists.flat()) >= CACHED_BYTES_MIN
+          const chunks = new Map<PartitionReads, Chunk>()
+          // The chunk that was asked for is added last, so that the others cannot evict it.
+          for (const [i, member] of [...members.entries()].toReversed()) {
+            const batches = lists[i]!
+            const range = { from, next, batches, bytes: bytesOf(batches) + CHUNK_OVERHEAD_BYTES, rowsAsOf }
+            const chunk = new Chunk(range, 1 + (readers.get(member) ?? 0))
+            if (isCached) this.#cache.add(chunk, member.chunks)
+            if (!readers.has(member) && !isBehind(member, from)) this.#cache.passed(chunk)
+            chunk.release()
+            chunks.set(member, chunk)
+          }
+          return chunks
+        } finally {
+          for (const { loads } of members) loads.delete(name)
+        }
       }
+      loading = { readers, chunks: load() }
+      for (const { loads } of members) loads.set(name, loading)
     }
-    const loading: Loading = { readers: 1, chunk: load() }
-    all.set(name, loading)
-    return loading.chunk
+    loading.readers.set(reads, (loading.readers.get(reads) ?? 0) + 1)
+    return (await loading.chunks).get(reads)!
   }
 
   /** A file that cannot be read does not hold back the rows before it. */
-  async #decode(table: AttachedTable, partition: Partition, from: Offset, end: Offset): Promise<ReadRows> {
+  async #decode(table: AttachedTable, partition: Partitions, from: Offset, end: Offset): Promise<DecodedRows> {
     let plan = planRead(table.map, from, end, FILES_AT_ONCE)
     for (;;) {
       try {
@@ -201,9 +216,9 @@ export class AttachedReads {
     }
   }
 
-  async #decodeFiles(table: AttachedTable, partition: Partition, from: Offset, { files, next }: ReadPlan): Promise<ReadRows> {
+  async #decodeFiles(table: AttachedTable, partition: Partitions, from: Offset, { files, next }: ReadPlan): Promise<DecodedRows> {
     const { map, config } = table
-    if (files.length === 0) return { batches: [], next }
+    if (files.length === 0) return { batches: [], others: partition.others.map(() => []), next }
     const shape = shapeOf(map.table!, config)
     const inputs = await Promise.all(files.map(file => this.#open(table, file, files.length)))
     const unpacked = files.reduce((sum, file) => sum + (this.#paged.get(file)?.bytes ?? 0), 0)
@@ -247,9 +262,37 @@ export interface Partition {
   readonly count: number
 }
 
+type Partitions = Partition & { readonly others: readonly number[] }
+type DecodedRows = Omit<RecordsOfRows, 'pages'>
+
+interface PartitionReads {
+  readonly number: number
+  readonly chunks: PartitionChunks
+  /** By their first offset and `rowsAsOf`. */
+  readonly loads: Map<string, Loading>
+  /** The first offset of the chunk that was read last. */
+  lastFrom: Offset
+}
+
 interface Loading {
-  readers: number
-  readonly chunk: Promise<Chunk>
+  readonly readers: Map<PartitionReads, number>
+  readonly chunks: Promise<ReadonlyMap<PartitionReads, Chunk>>
+}
+
+/** Whether a consumer of the partition is on its way to `from`, and was active so recently that its last chunk is still cached. */
+function isBehind({ chunks, lastFrom }: PartitionReads, from: Offset): boolean {
+  return lastFrom <= from && chunks.has(lastFrom)
+}
+
+/** The other partitions for which rows from `from` on are decoded too. A consumer that has just begun probably reads all of them. */
+function companionsOf(reads: PartitionReads, all: readonly PartitionReads[], from: Offset): PartitionReads[] {
+  const isNew = !isBehind(reads, from)
+  const lacks = ({ chunks }: PartitionReads): boolean => !chunks.values().some(({ range }) => range.from <= from && from < range.next)
+  return all.filter(other => other !== reads && (isNew || isBehind(other, from)) && lacks(other))
+}
+
+function bytesOf(batches: readonly Uint8Array[]): number {
+  return batches.reduce((sum, { length }) => sum + length, 0)
 }
 
 /** The files that together hold all rows from the read's start offset up to `next`. */

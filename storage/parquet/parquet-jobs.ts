@@ -251,7 +251,7 @@ const jobs = {
     priority: 'urgent',
     code: () => import('./foreign/rows-as-records.ts'),
     run: ({ rowsAsRecords }, request: Files & RowsAsRecordsOptions, { files }) => rowsAsRecords(files, request),
-    transfers: ({ batches }) => batches,
+    transfers: ({ batches, others }) => [...batches, ...others.flat()],
     releasesFiles: true,
   }),
   /** The number of rows that the footer of a file states. */

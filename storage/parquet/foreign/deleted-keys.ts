@@ -7,7 +7,8 @@ import { parquetLibrary } from '../library-on-demand.ts'
 import type { FileOffsets, MessageShape } from './rows-as-records.ts'
 import { openScanned, scanRows } from './scan-rows.ts'
 import type { Scan } from './scan-rows.ts'
-import { keyBytes } from './selected-cells.ts'
+import { bytesOf } from './cell-printers.ts'
+import { keyPrinter } from './selected-cells.ts'
 import { columnsOf } from './selections.ts'
 import type { Selection } from './selections.ts'
 
@@ -90,7 +91,7 @@ export function keyScan(
   fields: readonly DeltaField[],
   place: Pick<FileOffsets, 'partitionValues'>,
 ): Pick<Scan<Uint8Array | null>, 'fields' | 'valuesOf'> {
-  return { fields: columnsOf(fields, key), valuesOf: vectors => keyBytes(key, fields, vectors, place) }
+  return { fields: columnsOf(fields, key), valuesOf: vectors => bytesOf(keyPrinter(key, fields, vectors, place)) }
 }
 
 function nameOf(key: Uint8Array): string {

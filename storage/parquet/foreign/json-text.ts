@@ -1,6 +1,6 @@
 /**
- * Values of Delta columns as JSON text, like Spark's `to_json`: null fields are left out, binary is base64, times are ISO 8601. Integers
- * and decimals keep all digits.
+ * Values of Delta columns, and the text of the primitive ones, like Spark's `to_json`: binary is base64, times are ISO 8601. Integers and
+ * decimals keep all digits.
  *
  * Source: Delta PROTOCOL, "Schema Serialization Format".
  */
@@ -37,15 +37,14 @@ export type DeltaType =
   | { readonly kind: 'array'; readonly element: DeltaType }
   | { readonly kind: 'map'; readonly key: DeltaType; readonly value: DeltaType }
 
+export type PrimitiveType = Extract<DeltaType, { kind: 'primitive' }>
+
 /** A type that was widened. */
 export interface EarlierType {
   readonly name: string
   /** Rows written while the column had this type have offsets below this one. */
   readonly below: number
 }
-
-/** Returns the JSON text of a value as `cellReader` returns it, or null for null. */
-export type JsonWriter = (value: unknown) => string | null
 
 /**
  * Maximum items in the lists and maps of one value. A run-length encoding of a few bytes can stand for more than a JavaScript array holds.
@@ -59,27 +58,33 @@ const MICROS_OF_DAY = 86_400_000_000n
  * maps, because the proxies of the library hide fields that are named like their methods. It throws ParquetFormatError for too many items.
  */
 export function cellReader(vector: Vector): (row: number) => unknown {
-  let items = 0
-  const counted = (more: number): number => {
-    items += more
-    if (items > ITEMS_MAX) throw new ParquetFormatError(`a value has more than ${ITEMS_MAX} items`)
-    return more
-  }
-  const chunks = vector.data.map(data => ({ length: data.length, read: chunkReader(data, counted) }))
+  const items = new ItemCount()
+  const chunks = vector.data.map(data => ({ length: data.length, read: chunkReader(data, items) }))
   let at = 0
   let start = 0
   return row => {
-    items = 0
+    items.count = 0
     if (row < start) at = start = 0
     while (row >= start + chunks[at]!.length) start += chunks[at++]!.length
     return chunks[at]!.read(row - start)
   }
 }
 
-function chunkReader(data: Data, counted: (items: number) => number): (row: number) => unknown {
+/** The items of the value that is being read. */
+export class ItemCount {
+  count = 0
+
+  /** Returns `more`. Throws ParquetFormatError. */
+  readonly add = (more: number): number => {
+    if ((this.count += more) > ITEMS_MAX) throw new ParquetFormatError(`a value has more than ${ITEMS_MAX} items`)
+    return more
+  }
+}
+
+export function chunkReader(data: Data, items: ItemCount): (row: number) => unknown {
   const { type } = data
   const orNull = (read: (row: number) => unknown) => (row: number) => (data.getValid(row) ? read(row) : null)
-  if (type instanceof VariantType) return orNull(variantReader(data, counted))
+  if (type instanceof VariantType) return orNull(variantReader(data, items.add))
   if (DataType.isTimestamp(type)) return orNull(row => (data.values as BigInt64Array)[row])
   if (DataType.isUtf8(type)) {
     const { buffer, byteOffset, length } = data.values as Uint8Array
@@ -88,61 +93,21 @@ function chunkReader(data: Data, counted: (items: number) => number): (row: numb
     return orNull(row => bytes.toString('utf8', offsets[row], offsets[row + 1]))
   }
   if (DataType.isStruct(type)) {
-    const children = data.children.map(child => chunkReader(child, counted))
+    const children = data.children.map(child => chunkReader(child, items))
     return orNull(row => new Map(type.children.map(({ name }, i) => [name, children[i]!(row)])))
   }
   if (DataType.isList(type) || DataType.isMap(type)) {
     const offsets = data.valueOffsets as Int32Array
-    const [first, second] = (DataType.isMap(type) ? data.children[0]! : data).children.map(child => chunkReader(child, counted))
+    const [first, second] = (DataType.isMap(type) ? data.children[0]! : data).children.map(child => chunkReader(child, items))
     const itemAt = second === undefined ? first! : (at: number) => [first!(at), second(at)]
-    return orNull(row => Array.from({ length: counted(offsets[row + 1]! - offsets[row]!) }, (_, i) => itemAt(offsets[row]! + i)))
+    return orNull(row => Array.from({ length: items.add(offsets[row + 1]! - offsets[row]!) }, (_, i) => itemAt(offsets[row]! + i)))
   }
   const vector = new Vector([data])
   return row => vector.get(row) as unknown
 }
 
-/** The function that prints values of a type. */
-export function jsonWriter(type: DeltaType): JsonWriter {
-  const write = writerOf(type)
-  return value => (value === null || value === undefined ? null : write(value))
-}
-
-function writerOf(type: DeltaType): (value: unknown) => string {
-  switch (type.kind) {
-    case 'struct':
-      return structWriter(type.fields)
-    case 'array': {
-      const element = jsonWriter(type.element)
-      return value => `[${Array.from(value as Iterable<unknown>, item => element(item) ?? 'null').join(',')}]`
-    }
-    case 'map': {
-      const key = plainText(type.key)
-      const item = jsonWriter(type.value)
-      return value =>
-        `{${Array.from(value as Iterable<readonly [unknown, unknown]>, ([k, v]) => `${JSON.stringify(key(k))}:${item(v) ?? 'null'}`).join(',')}}`
-    }
-    case 'primitive':
-      return primitiveWriter(type)
-  }
-}
-
-function structWriter(fields: readonly DeltaField[]): (value: unknown) => string {
-  const writers = fields.map(({ name, physicalName, type }) => ({
-    physicalName,
-    prefix: `${JSON.stringify(name)}:`,
-    write: jsonWriter(type),
-  }))
-  return value => {
-    const parts: string[] = []
-    for (const { physicalName, prefix, write } of writers) {
-      const text = write((value as ReadonlyMap<string, unknown>).get(physicalName))
-      if (text !== null) parts.push(prefix + text)
-    }
-    return `{${parts.join(',')}}`
-  }
-}
-
-function primitiveWriter(type: Extract<DeltaType, { kind: 'primitive' }>): (value: unknown) => string {
+/** Returns the function that gives the JSON text of a value, as `cellReader` returns it. */
+export function jsonText(type: PrimitiveType): (value: unknown) => string {
   const { name } = type
   const text = plainText(type)
   if (isNumeric(name)) {
@@ -157,9 +122,7 @@ function isNumeric(name: string): boolean {
 }
 
 /** Returns a function that prints values as text without quotes, as needed for the keys of messages and of JSON objects. */
-export function plainText(type: DeltaType): (value: unknown) => string {
-  if (type.kind !== 'primitive') return writerOf(type)
-  const { name, earlier = [] } = type
+export function plainText({ name, earlier = [] }: PrimitiveType): (value: unknown) => string {
   return earlier.reduceRight((wider, narrow) => narrowText(narrow.name, name, wider), primitiveText(name))
 }
 

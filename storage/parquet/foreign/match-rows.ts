@@ -10,7 +10,8 @@ import { KeySet, keyScan } from './deleted-keys.ts'
 import type { DeletedKeys } from './deleted-keys.ts'
 import type { DeltaField } from './json-text.ts'
 import { NO_MESSAGE, decodeOffsets, encodeOffsets } from './row-offsets.ts'
-import { documentText } from './rows-as-records.ts'
+import { bytesOf } from './cell-printers.ts'
+import { documentPrinter } from './selected-cells.ts'
 import { openScanned, scanRows } from './scan-rows.ts'
 import type { Scan, ScannedFile } from './scan-rows.ts'
 import type { Selection } from './selections.ts'
@@ -186,8 +187,8 @@ function hashScan(fields: readonly DeltaField[], place: ComparedFile): Pick<Scan
   return {
     fields,
     valuesOf: vectors => {
-      const textAt = documentText(canonical, vectors, place)
-      return index => hash('sha1', textAt(index), 'buffer')
+      const documentAt = bytesOf(documentPrinter(canonical, vectors, place))
+      return index => hash('sha1', documentAt(index)!, 'buffer')
     },
   }
 }

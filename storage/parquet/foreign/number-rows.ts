@@ -30,7 +30,8 @@ import { addTemplates } from './row-templates.ts'
 import type { SchemaRows } from './row-templates.ts'
 import { copyRow, lengthAt, offsetAt, partitionAt } from '../row-view.ts'
 import type { RowView } from '../row-view.ts'
-import { documentBytes } from './rows-as-records.ts'
+import { bytesOf } from './cell-printers.ts'
+import { documentPrinter } from './selected-cells.ts'
 import { SpanReader } from './span-reader.ts'
 import { TopicFileWriter } from '../topic-file-writer.ts'
 import type { WrittenFile } from '../topic-file-writer.ts'
@@ -216,7 +217,7 @@ export async function numberRows(reader: RangeReader, options: NumberRowsOptions
 function serialized(rows: readonly number[], vectors: ReadonlyMap<string, Vector>, options: NumberRowsOptions): SchemaRows {
   const { schema, prefix, columns } = options.schema!
   if (schema === 'json') return { ...nothingBySchema, prefix }
-  const messages = new RowMessages(options.schema!)
+  const messages = new RowMessages({ schema, prefix })
   const structAt = structsOf(options.fields, vectors)
   const values = new Map<number, Uint8Array>()
   for (const row of rows) {
@@ -280,12 +281,12 @@ function writeOwnColumns(
 ): { readonly written: NumberedFile; readonly order: Int32Array } {
   const writer = new TopicFileWriter(columns, { compression, rowGroupBytes: Infinity })
   if (partitions[0]![1].isEdited === true) writer.marks.add([untypedMark, foreignMark, unmarkedMark])
-  const documentAt = documentBytes(fields, vectors, { partitionValues: {} })
+  const documentAt = bytesOf(documentPrinter(fields, vectors, { partitionValues: {} }))
   const templates = vectors.get(templateColumn)
   const valueOf = (row: number): Uint8Array | null => {
     if (lengthAt(view.value, row) >= 0 || templates?.isValid(row) === true) return null
     if (bySchema.values.has(row)) return bySchema.values.get(row)!
-    const document = documentAt(row)
+    const document = documentAt(row)!
     if (document.length <= EMPTY_DOCUMENT_BYTES) return null
     return bySchema.prefix.length === 0 ? document : Buffer.concat([bySchema.prefix, document])
   }

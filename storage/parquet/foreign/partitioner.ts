@@ -3,13 +3,12 @@
 const SEED = 0x9747b28c
 const MULTIPLIER = 0x5bd1e995
 
-/** Rows without a key go to partition 0, so that each row has the same partition whenever it is read. */
-export function partitionOfKey(key: Uint8Array | null, partitions: number): number {
-  return key === null ? 0 : (murmur2(key) & 0x7fffffff) % partitions
+/** Rows without a key go to partition 0, so that each row has the same partition whenever it is read. The key ends at `length`. */
+export function partitionOfKey(key: Uint8Array | null, partitions: number, length = key?.length): number {
+  return key === null ? 0 : (murmur2(key, length) & 0x7fffffff) % partitions
 }
 
-export function murmur2(bytes: Uint8Array): number {
-  const { length } = bytes
+export function murmur2(bytes: Uint8Array, length = bytes.length): number {
   let hash = SEED ^ length
   const whole = length & ~3
   for (let at = 0; at < whole; at += 4) {

@@ -74,11 +74,16 @@ export class RowSelection {
       all.set(offsets, at)
       at += offsets.length
     }
-    const end = all.sort()[this.#rowsMax]!
+    const end = (this.isAscending ? all : all.sort())[this.#rowsMax]!
     this.end = end
-    this.files = this.files.map(({ rows, offsets }) => ({
-      rows: rows.filter((_, i) => offsets[i]! < end),
-      offsets: offsets.filter(offset => offset < end),
-    }))
+    this.files = this.files.map(({ rows, offsets }) => {
+      let kept = 0
+      for (let i = 0; i < rows.length; i++) {
+        if (offsets[i]! >= end) continue
+        rows[kept] = rows[i]!
+        offsets[kept++] = offsets[i]!
+      }
+      return { rows: rows.slice(0, kept), offsets: offsets.slice(0, kept) }
+    })
   }
 }

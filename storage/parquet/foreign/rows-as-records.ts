@@ -13,12 +13,12 @@ import { ParquetFormatError } from '../errors.ts'
 import type { ParquetFooter } from '../format/footer.ts'
 import { RowSelection } from './row-selection.ts'
 import type { SelectedRows } from './row-selection.ts'
-import { jsonWriter } from './json-text.ts'
+import { rowBuffer } from './cell-printers.ts'
+import type { CellPrinter } from './cell-printers.ts'
 import type { DeltaField } from './json-text.ts'
-import { partitionValue } from './partition-values.ts'
 import type { PartitionValues } from './partition-values.ts'
 import { partitionOfKey } from './partitioner.ts'
-import { cellsOf, keyBytes, timesOf, valueBytes } from './selected-cells.ts'
+import { documentPrinter, keyPrinter, timesOf, valuePrinter } from './selected-cells.ts'
 import { columnsOf } from './selections.ts'
 import type { Selection } from './selections.ts'
 import type { PageMarks } from './span-reader.ts'
@@ -62,9 +62,12 @@ export interface RowsAsRecordsOptions {
   readonly shape: MessageShape
   readonly fromOffset: number
   readonly endOffset: number
-  /** Only rows whose key belongs to partition `number` of `count`. Null for a topic of one partition. */
-  readonly partition: { readonly number: number; readonly count: number } | null
-  /** Stops once the batches hold this many bytes. */
+  /**
+   * Only rows whose key belongs to partition `number` of `count`, or to one of `others`, which then need not decode the same rows again. Null
+   * for a topic of one partition.
+   */
+  readonly partition: { readonly number: number; readonly count: number; readonly others?: readonly number[] } | null
+  /** Stops once the batches of all partitions hold this many bytes. */
   readonly maxBytes: number
 }
 
@@ -81,6 +84,8 @@ export interface NewestTimeOptions {
 export interface RecordsOfRows {
   /** Each in a buffer of its own. */
   readonly batches: readonly Uint8Array[]
+  /** The batches of each partition in `partition.others`. */
+  readonly others: readonly (readonly Uint8Array[])[]
   /** All rows with offsets in [fromOffset, next) are in the batches. */
   readonly next: number
   /** For each file that was read: `marks` for the next call, and the bytes of the pages that had to be unpacked. */
@@ -92,7 +97,8 @@ const ROWS_MAX = 200_000
 /** Size limit for the messages that wait to be sorted. Long column names can make messages far larger than their rows. */
 const UNORDERED_BYTES_MAX = 512 * 1024 * 1024
 const BATCH_BYTES = 256 * 1024
-const NO_KEY = null
+/** A guess at what the JSON of a value adds to its decoded size: its name, punctuation and digits. */
+const MEMBER_BYTES = 12
 /** Tombstones have no column `value`, so it is null. */
 const TOMBSTONES: MessageShape = {
   fields: [{ name: 'key', physicalName: 'key', type: { kind: 'primitive', name: 'binary' } }],
@@ -103,54 +109,62 @@ const TOMBSTONES: MessageShape = {
 /** The greatest time of a JavaScript date, milliseconds. */
 const TIME_MS_MAX = 8.64e15
 
+/** `bytes` begins with the key, and the value follows. A length of -1 stands for null. */
 interface Message {
-  readonly key: Uint8Array | null
-  readonly value: Uint8Array | null
-  readonly timestampMs: number
+  bytes: Uint8Array
+  keyLength: number
+  valueLength: number
+  timestampMs: number
+  offset: number
+  partition: number
 }
 
-/** Returns whether more messages are wanted. */
-type Take = (offset: number, message: Message) => boolean
+/** Returns whether more messages are wanted. The message is valid only during the call. */
+type Take = (message: Message) => boolean
 
 /** Throws ParquetFormatError, and whatever a reader rejects with. */
 export async function rowsAsRecords(readers: readonly RangeReader[], options: RowsAsRecordsOptions): Promise<RecordsOfRows> {
   const { places, fromOffset, endOffset, maxBytes } = options
   const footers = await Promise.all(readers.map(file => readFooter(file)))
-  const selection = new RowSelection(fromOffset, endOffset, Math.min(ROWS_MAX, rowsFor(maxBytes, footers)))
+  const selection = new RowSelection(fromOffset, endOffset, Math.min(ROWS_MAX, rowsFor(maxBytes, footers, options.shape)))
   for (const [file, { rows }] of footers.entries()) {
     const { deletionVector } = readers[file]!
     selection.add(places[file]!, rows, deletionVector === undefined ? null : new DeletedRows(deletionVector, rows))
   }
   const batches = new MessageBatches(options)
-  const unordered: (readonly [number, Message])[] = []
+  const unordered: Message[] = []
   let room = UNORDERED_BYTES_MAX
-  const keep: Take = (offset, message) => {
-    room -= (message.key?.length ?? 0) + (message.value?.length ?? 0)
-    if (room < 0) throw new ParquetFormatError('the rows are far larger than their files say')
-    return unordered.push([offset, message]) > 0
+  const keep: Take = message => {
+    const length = sizeOf(message)
+    if ((room -= length) < 0) throw new ParquetFormatError('the rows are far larger than their files say')
+    return unordered.push({ ...message, bytes: Buffer.from(message.bytes.subarray(0, length)) }) > 0
   }
-  const take: Take = selection.isAscending ? (offset, message) => batches.add(offset, message) : keep
+  const take: Take = selection.isAscending ? message => batches.add(message) : keep
   const pages: RecordsOfRows['pages'][number][] = []
   for (const [index, selected] of selection.files.entries()) {
     const place = places[index]!
     const shape = place.isTombstones === true ? TOMBSTONES : options.shape
     assertIdentified(shape.fields, footers[index]!)
     const file = new TableFile(readers[index]!, footers[index]!, neededFields(shape), place.marks)
-    const wantsMore = await readMessages(file, selected, place, shape, take)
+    const wantsMore = await readMessages(file, selected, take, vectors => messageReader(vectors, place, shape, batches))
     pages.push({ marks: file.spans.marks, bytes: file.spans.pageBytes })
     if (!wantsMore) break
   }
-  for (const [offset, message] of unordered.sort((a, b) => a[0] - b[0])) if (!batches.add(offset, message)) break
+  for (const message of unordered.sort((a, b) => a.offset - b.offset)) if (!batches.add(message)) break
   return { ...batches.finish(selection.end), pages }
 }
 
+function sizeOf({ keyLength, valueLength }: Message): number {
+  return Math.max(0, keyLength) + Math.max(0, valueLength)
+}
+
 /** Estimates how many rows produce `maxBytes` of records. */
-function rowsFor(maxBytes: number, footers: readonly ParquetFooter[]): number {
+function rowsFor(maxBytes: number, footers: readonly ParquetFooter[], { value }: MessageShape): number {
   let bytes = 0
   let rows = 0
   for (const { rowGroups } of footers) {
     for (const group of rowGroups) {
-      bytes += group.decodedBytes
+      bytes += group.decodedBytes + (value === null ? group.rows * group.chunks.length * MEMBER_BYTES : 0)
       rows += group.rows
     }
   }
@@ -161,9 +175,8 @@ function rowsFor(maxBytes: number, footers: readonly ParquetFooter[]): number {
 async function readMessages(
   file: TableFile,
   { rows, offsets }: SelectedRows,
-  place: FileOffsets,
-  shape: MessageShape,
   take: Take,
+  readerOf: (vectors: ReadonlyMap<string, Vector>) => ReturnType<typeof messageReader>,
 ): Promise<boolean> {
   let at = 0
   let groupStart = 0
@@ -175,9 +188,11 @@ async function readMessages(
       let last = at
       while (last + 1 < rows.length && rows[last + 1]! < end) last++
       const { vectors, count } = await file.read(group, { start: first - groupStart, count: rows[last]! + 1 - first })
-      const messageAt = messageReader(vectors, place, shape)
-      for (; at < rows.length && rows[at]! < first + count; at++)
-        if (!take(offsets[at]!, messageAt(rows[at]! - first, offsets[at]!))) return false
+      const messageAt = readerOf(vectors)
+      for (; at < rows.length && rows[at]! < first + count; at++) {
+        const message = messageAt(rows[at]! - first, offsets[at]!)
+        if (message !== null && !take(message)) return false
+      }
     }
     groupStart = groupEnd
   }
@@ -188,25 +203,39 @@ function neededFields({ fields, key, value, timestamp }: MessageShape): readonly
   return value === null ? fields : columnsOf(fields, key, value, timestamp)
 }
 
-/** The function that returns the message of a row. Its value has the types that the table had when the row got its offset. */
+/**
+ * The function that returns the message of a row, or null if its partition is not wanted. The value has the types that the table had when the
+ * row got its offset.
+ */
 function messageReader(
   vectors: ReadonlyMap<string, Vector>,
   place: FileOffsets,
   shape: MessageShape,
-): (row: number, offset: number) => Message {
+  batches: MessageBatches,
+): (row: number, offset: number) => Message | null {
   const { fields, key, value, timestamp, widenedAt = [] } = shape
-  const keyAt = key === null ? () => NO_KEY : keyBytes(key, fields, vectors, place)
-  const timeAt = timestamp === null ? () => Number.NaN : timesOf(timestamp, fields, vectors, place)
-  const valuesAt = (offset: number): ((row: number) => Uint8Array | null) => {
+  const printKey = key === null ? () => false : keyPrinter(key, fields, vectors, place)
+  const timeAt = timestamp === null ? null : timesOf(timestamp, fields, vectors, place)
+  const printerAt = (offset: number): CellPrinter => {
     const then = widenedAt.length === 0 ? fields : typesAt(fields, offset)
-    return value === null ? documentBytes(then, vectors, place) : valueBytes(value, then, vectors, place)
+    return value === null ? documentPrinter(then, vectors, place) : valuePrinter(value, then, vectors, place)
   }
-  const periods: ReturnType<typeof valuesAt>[] = []
+  const periods: CellPrinter[] = []
+  const out = rowBuffer()
+  const message: Message = { bytes: out.bytes, keyLength: -1, valueLength: -1, timestampMs: place.timestampMs, offset: 0, partition: 0 }
   return (row, offset) => {
+    out.used = 0
+    message.keyLength = printKey(out, row) ? out.used : -1
+    message.partition = partitionOfKey(message.keyLength < 0 ? null : out.bytes, batches.partitions, out.used)
+    if (!batches.wants(message.partition)) return null
     let period = 0
     while (period < widenedAt.length && widenedAt[period]! <= offset) period++
-    const valueAt = (periods[period] ??= valuesAt(offset))
-    return { key: keyAt(row), value: valueAt(row), timestampMs: timestampOf(timeAt(row), place) }
+    const keyEnd = out.used
+    message.valueLength = (periods[period] ??= printerAt(offset))(out, row) ? out.used - keyEnd : -1
+    message.bytes = out.bytes
+    message.offset = offset
+    if (timeAt !== null) message.timestampMs = timestampOf(timeAt(row), place)
+    return message
   }
 }
 
@@ -239,76 +268,63 @@ export async function newestTime(
   return newestMs
 }
 
-/** `documentText` in UTF-8. */
-export function documentBytes(...columns: Parameters<typeof documentText>): (row: number) => Uint8Array {
-  const textAt = documentText(...columns)
-  return row => Buffer.from(textAt(row))
+interface PartitionBatches {
+  readonly full: Uint8Array[]
+  readonly builder: BatchBuilder
+  baseOffset: number
 }
 
-/** All columns of a row as a JSON object without null fields. */
-export function documentText(
-  fields: readonly DeltaField[],
-  vectors: ReadonlyMap<string, Vector>,
-  place: Pick<FileOffsets, 'partitionValues'>,
-): (row: number) => string {
-  const parts = fields.flatMap(field => {
-    const prefix = `${JSON.stringify(field.name)}:`
-    const write = jsonWriter(field.type)
-    const constant = write(partitionValue(field, place.partitionValues))
-    if (constant !== null) return [{ textAt: () => constant, prefix }]
-    const cellAt = cellsOf(field, vectors, place)
-    return cellAt === null ? [] : [{ textAt: (row: number) => write(cellAt(row)), prefix }]
-  })
-  return row => {
-    let document = '{'
-    for (const { textAt, prefix } of parts) {
-      const text = textAt(row)
-      if (text !== null) document += (document.length > 1 ? ',' : '') + prefix + text
-    }
-    return `${document}}`
-  }
-}
-
-/** Puts the messages of the partition into batches. */
+/** Puts the messages of each wanted partition into batches. */
 class MessageBatches {
-  readonly #options: RowsAsRecordsOptions
-  readonly #batches: Uint8Array[] = []
-  readonly #builder: BatchBuilder
-  #baseOffset = 0
-  #bytes = 0
+  readonly partitions: number
+  readonly #wanted: readonly number[]
+  readonly #byPartition: (PartitionBatches | undefined)[]
+  #room: number
   #refusedOffset: number | null = null
 
-  constructor(options: RowsAsRecordsOptions) {
-    this.#options = options
-    this.#builder = new BatchBuilder({ baseOffset: 0 }, Math.min(BATCH_BYTES, options.maxBytes))
+  constructor({ partition, maxBytes }: RowsAsRecordsOptions) {
+    this.partitions = partition?.count ?? 1
+    this.#wanted = [partition?.number ?? 0, ...(partition?.others ?? [])]
+    this.#room = Math.max(maxBytes, BATCH_BYTES)
+    this.#byPartition = Array.from({ length: this.partitions })
+    const capacity = Math.min(BATCH_BYTES, Math.ceil(maxBytes / this.partitions))
+    for (const number of this.#wanted)
+      this.#byPartition[number] = { full: [], builder: new BatchBuilder({ baseOffset: 0 }, capacity), baseOffset: 0 }
+  }
+
+  wants(partition: number): boolean {
+    return this.#byPartition[partition] !== undefined
   }
 
   /** Offsets must ascend. Returns false if there is no space for this message or any later one. */
-  add(offset: number, { key, value, timestampMs }: Message): boolean {
-    const { partition, maxBytes } = this.#options
-    const builder = this.#builder
-    if (partition !== null && partitionOfKey(key, partition.count) !== partition.number) return true
-    const isFull = builder.sizeSoFar + (value?.length ?? 0) + (key?.length ?? 0) > BATCH_BYTES
-    const isEnded = builder.recordCount > 0 && (isFull || offset - this.#baseOffset > OFFSET_SPAN_MAX)
-    if (isEnded) {
-      this.#bytes += builder.sizeSoFar
-      if (this.#bytes >= maxBytes) {
-        this.#refusedOffset = offset
-        return false
-      }
-      this.#batches.push(builder.finish())
+  add(message: Message): boolean {
+    const { bytes, keyLength, valueLength, timestampMs, offset } = message
+    if (this.#room <= 0) {
+      this.#refusedOffset = offset
+      return false
     }
+    const batches = this.#byPartition[message.partition]!
+    const { builder } = batches
+    const end = sizeOf(message)
+    const isEnded = builder.recordCount > 0 && (builder.sizeSoFar + end > BATCH_BYTES || offset - batches.baseOffset > OFFSET_SPAN_MAX)
+    if (isEnded) batches.full.push(builder.finish())
     if (isEnded || builder.recordCount === 0) {
-      this.#baseOffset = offset
+      batches.baseOffset = offset
       builder.reset({ baseOffset: offset, codec: CODEC_NONE })
     }
-    builder.append(offset - this.#baseOffset, timestampMs, key, value)
+    const keyEnd = Math.max(0, keyLength)
+    const before = builder.sizeSoFar
+    builder.appendRange(offset - batches.baseOffset, timestampMs, keyLength < 0 ? null : bytes, 0, keyEnd, valueLength < 0 ? null : bytes, keyEnd, end)
+    this.#room -= builder.sizeSoFar - before
     return true
   }
 
   finish(endOffset: number): Omit<RecordsOfRows, 'pages'> {
-    if (this.#builder.recordCount > 0) this.#batches.push(this.#builder.finish())
-    return { batches: this.#batches, next: this.#refusedOffset ?? endOffset }
+    const [batches, ...others] = this.#wanted.map(number => {
+      const { full, builder } = this.#byPartition[number]!
+      return builder.recordCount > 0 ? [...full, builder.finish()] : full
+    })
+    return { batches: batches!, others, next: this.#refusedOffset ?? endOffset }
   }
 }
 

@@ -1,11 +1,14 @@
 /** Reads selected fields from decoded columns, as the key, the value or the time of a record. */
-import type { Vector } from 'apache-arrow'
+import { DataType, Vector } from 'apache-arrow'
+import type { Data } from 'apache-arrow'
+import { bytesOf, jsonPrinter, objectPrinter, plainPrinter, textPrinter } from './cell-printers.ts'
+import type { CellPrinter } from './cell-printers.ts'
 import { parseIsoTime } from './iso-time.ts'
-import { cellReader, jsonWriter, plainText } from './json-text.ts'
+import { cellReader, jsonText, plainText } from './json-text.ts'
 import type { DeltaField, DeltaType } from './json-text.ts'
 import { partitionValue } from './partition-values.ts'
 import type { PartitionValues } from './partition-values.ts'
-import { nameOf, selectedFields, typeAt } from './selections.ts'
+import { nameOf, selectedFields, typeAt, typeWithin } from './selections.ts'
 import type { Selection } from './selections.ts'
 import { VARIANT_NULL, variantJson } from './variant.ts'
 import type { Variant } from './variant.ts'
@@ -14,7 +17,7 @@ interface Place {
   readonly partitionValues: PartitionValues
 }
 
-/** The columns of the table, those that were decoded, and the values of partition columns. */
+/** The columns of the table, those that were decoded (each in one piece), and the values of partition columns. */
 type Rows = [fields: readonly DeltaField[], vectors: ReadonlyMap<string, Vector>, place: Place]
 
 interface Cells {
@@ -22,37 +25,37 @@ interface Cells {
   readonly type: DeltaType
   /** Returns null for a row without a value. */
   readonly at: (row: number) => unknown
+  /** Returns the printer of JSON, or of text without quotes and unchanged binary. */
+  readonly printer: (isPlain: boolean) => CellPrinter
+}
+
+/** Prints all columns of a row as a JSON object without null fields. */
+export function documentPrinter(...[fields, vectors, place]: Rows): CellPrinter {
+  const members = fields.map(field => ({ name: field.name, print: cellsAt(field, [], field.type, vectors, place).printer(false) }))
+  return objectPrinter(members, true)
 }
 
 /**
- * Returns a function that reads a column's value by row, or null if the column has no data. A partition value overrides the file's column.
+ * Prints the selected fields of a row: a single field as text (binary unchanged), several as a JSON object without null fields. The result
+ * is null if no field has a value.
  */
-export function cellsOf(field: DeltaField, vectors: ReadonlyMap<string, Vector>, { partitionValues }: Place): Cells['at'] | null {
-  const constant = partitionValue(field, partitionValues)
-  if (constant !== null) return () => constant
-  const vector = vectors.get(field.physicalName)
-  return vector === undefined ? null : cellReader(vector)
+export function valuePrinter(selection: Selection, ...rows: Rows): CellPrinter {
+  return printerOf(selectedCells(selection, ...rows))
 }
 
-/**
- * Returns a function that serializes the selected fields of a row: a single field as text (binary unchanged), several as a JSON object
- * without null fields. The function returns null if no field has a value.
- */
-export function valueBytes(selection: Selection, ...rows: Rows): (row: number) => Uint8Array | null {
-  return bytesOf(selectedCells(selection, ...rows))
-}
-
-/** Like `valueBytes`, but a variant that holds a string or null is treated as a plain string or null, not as JSON. */
-export function keyBytes(selection: Selection, ...rows: Rows): (row: number) => Uint8Array | null {
+/** Like `valuePrinter`, but a variant that holds a string or null is treated as a plain string or null, not as JSON. */
+export function keyPrinter(selection: Selection, ...rows: Rows): CellPrinter {
   const selected = selectedCells(selection, ...rows).map((cells): Cells => {
     if (nameOf(cells.type) !== 'variant') return cells
     const at = (row: number): unknown => {
       const variant = cells.at(row)
       return variant === VARIANT_NULL ? null : variant
     }
-    return { ...cells, at }
+    const printer = (isPlain: boolean): CellPrinter =>
+      textPrinter(at, variant => (isPlain && typeof variant === 'string' ? variant : variantJson(variant as Variant)))
+    return { ...cells, at, printer }
   })
-  return bytesOf(selected, variant => (typeof variant === 'string' ? variant : variantJson(variant as Variant)))
+  return printerOf(selected)
 }
 
 /** Returns a function that reads one field of a row as Unix milliseconds, or NaN if the field holds no time. */
@@ -70,44 +73,83 @@ export function timesOf(selection: Selection, ...rows: Rows): (row: number) => n
   }
 }
 
-function bytesOf(selected: readonly Cells[], variantText?: (value: unknown) => string): (row: number) => Uint8Array | null {
-  if (selected.length === 1) {
-    const { type, at } = selected[0]!
-    const text = (nameOf(type) === 'variant' ? variantText : undefined) ?? plainText(type)
-    const isBinary = nameOf(type) === 'binary'
-    return row => {
-      const value = at(row)
-      return value === null ? null : isBinary ? (value as Uint8Array) : Buffer.from(text(value))
-    }
-  }
-  const members = selected.map(({ name, type, at }) => ({ prefix: `${JSON.stringify(name)}:`, write: jsonWriter(type), at }))
-  return row => {
-    let object = ''
-    for (const { prefix, write, at } of members) {
-      const text = write(at(row))
-      if (text !== null) object += (object === '' ? '{' : ',') + prefix + text
-    }
-    return object === '' ? null : Buffer.from(`${object}}`)
-  }
+function printerOf(selected: readonly Cells[]): CellPrinter {
+  if (selected.length === 1) return selected[0]!.printer(true)
+  const members = selected.map(({ name, printer }) => ({ name, print: printer(false) }))
+  return objectPrinter(members, false)
 }
 
 function selectedCells(selection: Selection, ...[fields, vectors, place]: Rows): Cells[] {
   return selectedFields(selection, fields).map(({ name, path }) => {
-    const [column, ...steps] = path
-    const columnAt = cellsOf(
-      fields.find(({ physicalName }) => physicalName === column)!,
-      vectors,
-      place,
-    )
-    const isInMap = steps.map((_, i) => typeAt(fields, path.slice(0, i + 1))!.kind === 'map')
-    const at = (row: number): unknown => {
-      let value = columnAt?.(row) ?? null
-      for (let i = 0; i < steps.length && value !== null; i++) {
-        const members = isInMap[i]! ? new Map(value as [string, unknown][]) : value
-        value = members instanceof Map ? (members.get(steps[i]) ?? null) : null
-      }
-      return value
-    }
-    return { name, type: typeAt(fields, path)!, at }
+    const field = fields.find(({ physicalName }) => physicalName === path[0])!
+    return { ...cellsAt(field, path.slice(1), typeAt(fields, path)!, vectors, place), name }
   })
+}
+
+/** The cells of the type `type` that `steps` lead to within a column. A partition value overrides the file's column. */
+function cellsAt(field: DeltaField, steps: readonly string[], type: DeltaType, vectors: Rows[1], { partitionValues }: Place): Cells {
+  const ofValues = (at: Cells['at']): Cells => ({ name: field.name, type, at, printer: isPlain => valuesPrinter(at, type, isPlain) })
+  const constant = partitionValue(field, partitionValues)
+  const data = constant === null ? vectors.get(field.physicalName)?.data[0] : undefined
+  if (data !== undefined) return descend(data, field.type, steps)
+  const printer = (isPlain: boolean): CellPrinter => {
+    const bytes = bytesOf(valuesPrinter(() => constant, type, isPlain))(0)
+    return out => {
+      if (bytes !== null) out.all(bytes)
+      return bytes !== null
+    }
+  }
+  return { ...ofValues(() => constant), printer }
+
+  function descend(outer: Data, outerType: DeltaType, [step, ...rest]: readonly string[]): Cells {
+    if (step === undefined) {
+      const printer = (isPlain: boolean): CellPrinter => (isPlain ? plainPrinter : jsonPrinter)(outer, type)
+      return { name: field.name, type, at: cellReader(new Vector([outer])), printer }
+    }
+    if (outerType.kind === 'primitive') {
+      const variantAt = cellReader(new Vector([outer]))
+      const path = [step, ...rest]
+      return ofValues(row => path.reduce((value, key) => (value instanceof Map ? (value.get(key) ?? null) : null), variantAt(row)))
+    }
+    const { child, indexOf } = stepInto(outer, step)
+    if (child === undefined) return ofValues(() => null)
+    const inner = descend(child, typeWithin(outerType, step)!, rest)
+    const at = (row: number): unknown => {
+      const index = indexOf(row)
+      return index < 0 ? null : inner.at(index)
+    }
+    const printer = (isPlain: boolean): CellPrinter => {
+      const print = inner.printer(isPlain)
+      return (out, row) => {
+        const index = indexOf(row)
+        return index >= 0 && print(out, index)
+      }
+    }
+    return { ...inner, at, printer }
+  }
+}
+
+/** The values of a struct's field or of a map, and the index among them that a row has for `step`, or -1. Of equal keys the last counts. */
+function stepInto(data: Data, step: string): { readonly child: Data | undefined; readonly indexOf: (row: number) => number } {
+  if (DataType.isStruct(data.type))
+    return { child: data.children[data.type.children.findIndex(({ name }) => name === step)], indexOf: row => (data.getValid(row) ? row : -1) }
+  const [keys, child] = data.children[0]!.children
+  const keyAt = cellReader(new Vector([keys!]))
+  const offsets = data.valueOffsets as Int32Array
+  const indexOf = (row: number): number => {
+    if (data.getValid(row)) for (let at = offsets[row + 1]! - 1; at >= offsets[row]!; at--) if (keyAt(at) === step) return at
+    return -1
+  }
+  return { child, indexOf }
+}
+
+/** Prints values that are in no array of their own: those of partition columns, and those within variants. */
+function valuesPrinter(at: Cells['at'], type: DeltaType, isPlain: boolean): CellPrinter {
+  if (type.kind !== 'primitive') return () => false
+  if (!isPlain || type.name !== 'binary') return textPrinter(at, (isPlain ? plainText : jsonText)(type))
+  return (out, row) => {
+    const bytes = at(row) as Uint8Array | null
+    if (bytes !== null) out.all(bytes)
+    return bytes !== null
+  }
 }

@@ -6,16 +6,15 @@
  * Source: Delta PROTOCOL, "Type Widening".
  */
 import { parsedDigits } from '../../values/decimal-type.ts'
-import type { DeltaField, DeltaType, EarlierType } from './json-text.ts'
+import type { DeltaField, DeltaType, EarlierType, PrimitiveType } from './json-text.ts'
 
 export interface WidenedType extends EarlierType {
   /** Physical names of the column and of fields of structs; `element`, `key` and `value` in lists and maps. */
   readonly path: readonly string[]
 }
 
-type Primitive = Extract<DeltaType, { kind: 'primitive' }>
 /** Maps a primitive type. `field` is the innermost field that contains it. */
-type Change = (type: Primitive, path: readonly string[], field: DeltaField) => DeltaType
+type Change = (type: PrimitiveType, path: readonly string[], field: DeltaField) => DeltaType
 
 const INTEGERS = ['byte', 'short', 'integer', 'long']
 

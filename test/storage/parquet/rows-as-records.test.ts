@@ -1,11 +1,14 @@
 /** Rows of tables with any columns become records. */
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import { Field, Int32, List, Struct, Table, TimestampMicrosecond, Utf8, Vector, makeData, tableToIPC, vectorFromArray } from 'apache-arrow'
+import { Bool, DateDay, Field, Int32, List, Map_, Struct, Table, TimestampMicrosecond, Utf8, Vector } from 'apache-arrow'
+import { makeData, makeVector, tableToIPC, vectorFromArray } from 'apache-arrow'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
-import { jsonWriter, plainText } from '../../../storage/parquet/foreign/json-text.ts'
-import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/json-text.ts'
+import { bytesOf, jsonPrinter } from '../../../storage/parquet/foreign/cell-printers.ts'
+import { cellReader, jsonText, plainText } from '../../../storage/parquet/foreign/json-text.ts'
+import type { DeltaField, DeltaType, PrimitiveType } from '../../../storage/parquet/foreign/json-text.ts'
 import { encodeOffsets } from '../../../storage/parquet/foreign/row-offsets.ts'
 import { murmur2, partitionOfKey } from '../../../storage/parquet/foreign/partitioner.ts'
 import type { FileOffsets, MessageShape, RecordsOfRows } from '../../../storage/parquet/foreign/rows-as-records.ts'
@@ -13,7 +16,7 @@ import { libraryFile } from './library-files.ts'
 import { deletionVectorOf } from '../delta/support.ts'
 
 const parquet = new InlineParquet()
-const primitive = (name: string): DeltaType => ({ kind: 'primitive', name })
+const primitive = (name: string): PrimitiveType => ({ kind: 'primitive', name })
 const field = (name: string, type: DeltaType | string, physicalName = name): DeltaField => ({
   name,
   physicalName,
@@ -204,19 +207,46 @@ test('numbers keep their digits, and what JSON does not have is text', () => {
     ['date', (2 ** 31 - 1) * 86_400_000, '"+5881580-07-11"'],
     ['date', 86_400_000, '"1970-01-02"'],
   ]
-  for (const [type, value, text] of cases) assert.equal(jsonWriter(primitive(type))(value), text, type)
-  assert.equal(jsonWriter(primitive('long'))(null), null)
+  for (const [type, value, text] of cases) assert.equal(jsonText(primitive(type))(value), text, type)
   assert.equal(plainText(primitive('string'))('as "it" is'), 'as "it" is')
-  const map = jsonWriter({ kind: 'map', key: primitive('integer'), value: primitive('string') })
-  assert.equal(
-    map(
-      new Map([
-        [1, 'a'],
-        [2, null],
-      ]),
-    ),
-    '{"1":"a","2":null}',
-  )
+})
+
+function printed(vector: Vector, type: DeltaType): (string | null)[] {
+  const bytesAt = bytesOf(jsonPrinter(vector.data[0]!, type))
+  return Array.from({ length: vector.length }, (_, row) => bytesAt(row)?.toString() ?? null)
+}
+
+test('the keys of a map are strings, and its null values stay', () => {
+  const entries = new Struct<{ key: Int32; value: Utf8 }>([new Field('key', new Int32()), new Field('value', new Utf8(), true)])
+  const map = new Map<number, string | null>().set(1, 'a').set(2, null)
+  const maps = vectorFromArray([map, null, new Map()], new Map_(new Field('entries', entries)))
+  assert.deepEqual(printed(maps, { kind: 'map', key: primitive('integer'), value: primitive('string') }), ['{"1":"a","2":null}', null, '{}'])
+})
+
+test('a cell that is printed from its bytes has the text of its value', () => {
+  const random = createHash('shake256', { outputLength: 8 * 20_000 }).digest()
+  const longs = new BigInt64Array(new Uint8Array(random).buffer).map((value, i) => value >> BigInt(i % 64))
+  longs.set([-(2n ** 63n), 2n ** 63n - 1n, 2n ** 52n - 1n, 2n ** 52n, 999_999n, 1000n])
+  const numbers = Array.from(longs, Number)
+  const doubles = [-0, NaN, -Infinity, 1e21, 1e-7, ...numbers.map((value, i) => value / 10 ** (i % 23))]
+  const texts = numbers.map((_, i) => random.toString(i % 2 === 0 ? 'latin1' : 'utf8', i, i + (i % 40)))
+  const columns: readonly (readonly [string, Vector])[] = [
+    ['long', makeVector(longs)],
+    ['integer', makeVector(Int32Array.from(numbers))],
+    ['short', makeVector(Int16Array.from(numbers))],
+    ['byte', makeVector(Int8Array.from(numbers))],
+    ['double', makeVector(Float64Array.from(doubles))],
+    ['boolean', vectorFromArray([true, null, false, true], new Bool())],
+    ['string', vectorFromArray([null, '\uFEFF\u2028\x7f😀', '"'.repeat(2 ** 20 + 1), ...texts], new Utf8())],
+    ['date', makeVector({ type: new DateDay(), data: Int32Array.from(numbers) })],
+    ['timestamp', makeVector({ type: new TimestampMicrosecond('UTC'), data: longs })],
+    ['timestamp_ntz', makeVector({ type: new TimestampMicrosecond(), data: longs.map(value => (value / 1000n) * 1000n) })],
+  ]
+  for (const [name, vector] of columns) {
+    const [cellAt, text] = [cellReader(vector), jsonText(primitive(name))]
+    for (const [row, found] of printed(vector, primitive(name)).entries())
+      assert.equal(found, cellAt(row) === null ? null : text(cellAt(row)), name)
+  }
 })
 
 test('rows beyond the number that the log states are no records, because their offsets belong to the next file', async () => {

@@ -6,7 +6,8 @@ import type { BytesView } from '../../arrow-views.ts'
 import { NotMergeableError } from '../../errors.ts'
 import { lengthAt } from '../../row-view.ts'
 import type { RowView } from '../../row-view.ts'
-import { cellReader, jsonWriter } from '../json-text.ts'
+import { bytesOf, jsonPrinter } from '../cell-printers.ts'
+import { cellReader } from '../json-text.ts'
 import type { DeltaField, DeltaType } from '../json-text.ts'
 import { AvroMessages } from './avro-message.ts'
 import { MisfitError } from './cells.ts'
@@ -31,17 +32,18 @@ export interface KeyFields {
 /** Limit on the total size of the messages of rows that are decoded together. Defaults can make messages far larger than their rows. */
 const BYTES_MAX = 512 * 1024 * 1024
 
+type BinarySchema = MessageSchema & { readonly schema: Layout | 'none' }
+
 export class RowMessages {
-  readonly #schema: MessageSchema
+  readonly #schema: BinarySchema
   readonly #out = new MessageBytes()
   readonly #format: { write(row: Cell): void } | null = null
   #bytes = 0
 
-  constructor(schema: MessageSchema) {
+  constructor(schema: BinarySchema) {
     this.#schema = schema
     const layout = schema.schema
-    if (layout === 'json') this.#format = jsonMessages(this.#out)
-    else if (layout !== 'none')
+    if (layout !== 'none')
       this.#format = layout.format === 'avro' ? new AvroMessages(layout, this.#out) : new ProtobufMessages(layout, this.#out)
   }
 
@@ -66,11 +68,6 @@ export class RowMessages {
   }
 }
 
-function jsonMessages(out: MessageBytes): { write(row: Cell): void } {
-  let write: ReturnType<typeof jsonWriter> | undefined
-  return { write: ({ type, value }) => out.put(Buffer.from((write ??= jsonWriter(type))(value)!)) }
-}
-
 /** The function that returns the columns of a row as a struct, or null if all are null. */
 export function structsOf(fields: readonly DeltaField[], vectors: ReadonlyMap<string, Vector>): (row: number) => Cell | null {
   const type: DeltaType = { kind: 'struct', fields }
@@ -91,14 +88,18 @@ export function withKeys(view: RowView, key: KeyFields | undefined, vectors: Rea
   if (key === undefined || vector === undefined) return view
   const { type } = key.field
   const cellAt = cellReader(vector)
-  const json = jsonWriter(type)
-  const messages = key.schema && new RowMessages(key.schema)
+  const jsonAt = bytesOf(jsonPrinter(vector.data[0]!, type))
+  const { schema, prefix } = key.schema ?? { schema: 'json', prefix: new Uint8Array(0) }
+  const messages = schema === 'json' ? null : new RowMessages({ schema, prefix })
+  let bytes = 0
   const keyAt = (row: number): Uint8Array | null => {
     if (lengthAt(view.key, row) >= 0) return view.key!.bytes.subarray(view.key!.offsets[row], view.key!.offsets[row + 1])
-    const value = cellAt(row)
+    const json = jsonAt(row)
     // Some programs write a struct of nulls for a column that an INSERT leaves out.
-    if (value === null || json(value) === '{}') return null
-    return messages?.of({ type, value }) ?? Buffer.from(json(value)!)
+    if (json === null || json.length === '{}'.length) return null
+    if (messages !== null) return messages.of({ type, value: cellAt(row) })
+    if ((bytes += json.length) > BYTES_MAX) throw new NotMergeableError('the keys of the rows are far larger than their columns')
+    return Buffer.concat([prefix, json])
   }
   return { ...view, key: bytesView(Array.from({ length: view.rows }, (_, row) => keyAt(row))) }
 }
