@@ -135,7 +135,7 @@ export class CleaningPass {
     this.#checkedAt = shard.table.filesRemovedAt
     this.#end = plan.endOffset
     const rows = this.#dirtyFiles().reduce((sum, file) => sum + (file.records ?? Infinity), 0)
-    this.#keys = KeyOffsets.create(rows, deps.options.keyBytesMax)
+    this.#keys = KeyOffsets.create(rows, deps.options.keyBytesMax, deps.env)
   }
 
   async *run(): JobSteps<KeyCompactionResult> {
@@ -274,6 +274,7 @@ export class CleaningPass {
       endOffset: this.#droppedBelow,
       cleared: clean ? this.#clearance.keys : undefined,
       withTombstones,
+      enough: 1,
     })
     const rows = await namingDamage(this.#shard, [file], this.#deps, counting)
     if (rows === null) return null

@@ -90,7 +90,7 @@ export async function* clearTombstones(shard: SearchedShard, due: readonly Table
     // Files of a shallow clone cannot be read.
     if (suspects.some(file => dataFileKey(table.location, file) === null)) return noClearance
     const tombstones = due.reduce((sum, file) => sum + (file.nullValues ?? file.records ?? Infinity), 0)
-    const { memory: keys } = KeyOffsets.create(tombstones, options.keyBytesMax)
+    const { memory: keys } = KeyOffsets.create(tombstones, options.keyBytesMax, env)
     const inputs = (files: readonly TableFile[]) => openFiles(shard, files, deps)
     let [noted, marked] = [0, 0]
     for (const files of portionsOf(due)) {

@@ -1,41 +1,48 @@
 /**
  * A hash table from each key to its last offset, like the offset map of Kafka's LogCleaner. Its memory is allocated once and never grows. A
- * slot ("place" in the code) takes 24 bytes and identifies its key by 128 bits of the SHA-256. The table lies in shared memory, so that
- * worker threads fill and read it without copies; only one of them may write at a time. Repeating a `put` changes nothing, so a job that
- * failed halfway can be retried.
+ * slot ("place" in the code) takes 24 bytes and identifies its key by a hash of 128 bits, with a secret of this table. The table lies in
+ * shared memory, so that worker threads fill and read it without copies; only one of them may write at a time. Repeating a `put` changes
+ * nothing, so a job that failed halfway can be retried.
  */
-import { hash } from 'node:crypto'
+import type { Env } from '../env.ts'
+import { Chaskey } from './chaskey.ts'
 
+/** A place has the offset + 1 as a double, or 0 if it is free, and then the hash. */
 const placeBytes = 24
-/** Size of the header: the number of keys, and padding for alignment. */
-const headBytes = 8
+/** The header has the number of keys, and from `secretAt` on the secret. */
+const headBytes = 24
+const secretAt = 8
 /** Maximum load factor. Above it, lookups get slow. */
 const loadMax = 0.8
 const two32 = 2 ** 32
 
 export class KeyOffsets {
   readonly memory: SharedArrayBuffer
-  readonly #count: Uint32Array
-  /** The offset + 1, or 0 if the place is free. */
-  readonly #offsets: Float64Array
-  readonly #hashes: Uint32Array
+  readonly #count: Int32Array
+  /** Two views of the places. */
+  readonly #doubles: Float64Array
+  readonly #words: Int32Array
+  readonly #places: number
   readonly #keysMax: number
-  /** Hash of the key that was looked up last. */
-  readonly #digest = new Uint32Array(4)
+  readonly #hasher: Chaskey
 
   constructor(memory: SharedArrayBuffer) {
     const places = Math.floor((memory.byteLength - headBytes) / placeBytes)
     if (places < 2) throw new RangeError(`${memory.byteLength} bytes are too few for a map of keys`)
     this.memory = memory
-    this.#count = new Uint32Array(memory, 0, 1)
-    this.#offsets = new Float64Array(memory, headBytes, places)
-    this.#hashes = new Uint32Array(memory, headBytes + places * 8, places * 4)
+    this.#count = new Int32Array(memory, 0, 1)
+    this.#doubles = new Float64Array(memory, headBytes, places * 3)
+    this.#words = new Int32Array(memory, headBytes, places * 6)
+    this.#places = places
     this.#keysMax = Math.max(1, Math.floor(places * loadMax))
+    this.#hasher = new Chaskey(new Int32Array(memory, secretAt, 4))
   }
 
   /** Creates a map with space for `keys` keys, but of at most `bytesMax` bytes. */
-  static create(keys: number, bytesMax: number): KeyOffsets {
-    return new KeyOffsets(new SharedArrayBuffer(KeyOffsets.bytesFor(keys, bytesMax)))
+  static create(keys: number, bytesMax: number, env: Pick<Env, 'uuid'>): KeyOffsets {
+    const memory = new SharedArrayBuffer(KeyOffsets.bytesFor(keys, bytesMax))
+    Buffer.from(memory, secretAt, headBytes - secretAt).write(env.uuid(), 'base64url')
+    return new KeyOffsets(memory)
   }
 
   /** The memory that `create` takes. */
@@ -48,64 +55,34 @@ export class KeyOffsets {
     return this.#count[0]!
   }
 
-  get places(): number {
-    return this.#offsets.length
+  /** The last offset that was put for the key `bytes[start, end)`, -1 for none. */
+  get(bytes: Uint8Array, start = 0, end = bytes.length): number {
+    return this.#doubles[this.#placeOf(bytes, start, end) * 3]! - 1
   }
 
-  clear(): void {
-    if (this.size > 0) this.#offsets.fill(0)
-    this.#count[0] = 0
-  }
-
-  /** The last offset that was put for the key, -1 for none. */
-  get(key: Uint8Array): number {
-    return this.#offsets[this.placeOf(key)]! - 1
-  }
-
-  /** Notes that the key occurs at the offset. Returns false if the map is full. */
-  put(key: Uint8Array, offset: number): boolean {
-    return this.advance(key, offset) !== 'full'
-  }
-
-  /** As `put`. If the offset is greater than the known one, returns the place of the key, which stays the same until `clear`. */
-  advance(key: Uint8Array, offset: number): number | 'superseded' | 'full' {
-    return this.advanceAt(this.placeOf(key), offset)
-  }
-
-  /** As `advance`, for the result of the last call of `placeOf`. */
-  advanceAt(place: number, offset: number): number | 'superseded' | 'full' {
-    const known = this.#offsets[place]!
+  /** Notes that the key `bytes[start, end)` occurs at the offset. Returns false if the map is full. */
+  put(bytes: Uint8Array, offset: number, start = 0, end = bytes.length): boolean {
+    const place = this.#placeOf(bytes, start, end)
+    const known = this.#doubles[place * 3]!
     if (known === 0) {
-      if (this.size >= this.#keysMax) return 'full'
+      if (this.size >= this.#keysMax) return false
       this.#count[0]!++
-      this.#hashes.set(this.#digest, place * 4)
+      for (let i = 0; i < 4; i++) this.#words[place * 6 + 2 + i] = this.#hasher.digest[i]!
     }
-    if (offset + 1 <= known) return 'superseded'
-    this.#offsets[place] = offset + 1
-    return place
+    if (offset + 1 > known) this.#doubles[place * 3] = offset + 1
+    return true
   }
 
-  /** Returns the place of the key, or the free place for it, and leaves its hash in `#digest`. */
-  placeOf(key: Uint8Array): number {
-    // The digest is requested as a string, because a buffer for each key costs several times as much as the hash.
-    const text = hash('sha256', key, 'binary')
-    const digest = this.#digest
-    for (let i = 0; i < 4; i++) digest[i] = wordAt(text, i * 4)
-    const a = digest[0]!
-    const b = digest[1]!
-    const c = digest[2]!
-    const d = digest[3]!
-    const offsets = this.#offsets
-    const hashes = this.#hashes
-    for (let place = Math.floor((a / two32) * offsets.length); ; place = place + 1 < offsets.length ? place + 1 : 0) {
-      if (offsets[place] === 0) return place
-      const at = place * 4
-      if (hashes[at] === a && hashes[at + 1] === b && hashes[at + 2] === c && hashes[at + 3] === d) return place
+  /** Returns the place of the key, or the free place for it, and leaves its hash in the hasher. */
+  #placeOf(bytes: Uint8Array, start: number, end: number): number {
+    this.#hasher.hash(bytes, start, end)
+    const { digest } = this.#hasher
+    const words = this.#words
+    const places = this.#places
+    for (let place = Math.floor(((digest[0]! >>> 0) / two32) * places); ; place = place + 1 < places ? place + 1 : 0) {
+      if (this.#doubles[place * 3] === 0) return place
+      const at = place * 6 + 2
+      if (words[at] === digest[0] && words[at + 1] === digest[1] && words[at + 2] === digest[2] && words[at + 3] === digest[3]) return place
     }
   }
-}
-
-/** Reads a 32-bit word from a string that holds one byte per character. */
-function wordAt(text: string, at: number): number {
-  return (text.charCodeAt(at) << 24) | (text.charCodeAt(at + 1) << 16) | (text.charCodeAt(at + 2) << 8) | text.charCodeAt(at + 3)
 }

@@ -12,7 +12,7 @@ import { isCleared } from './needed-tombstones.ts'
 import { forEachOrdered, openFile } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import type { RowColumns } from './row-columns.ts'
-import { isTombstone, keyAt, offsetAt } from './row-view.ts'
+import { isTombstone, keyAt, lengthAt, offsetAt } from './row-view.ts'
 import type { RowView } from './row-view.ts'
 import { rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
 import { TopicFileWriter } from './topic-file-writer.ts'
@@ -48,6 +48,8 @@ interface KeysInUse {
 export interface SupersededOptions extends KeysInUse, OfPartition {
   /** Whether tombstones are counted, for which values must be read too. */
   readonly withTombstones: boolean
+  /** Counting may stop once all counts have reached this. */
+  readonly enough?: number
 }
 
 export interface KeyMergeOptions extends KeysInUse {
@@ -81,10 +83,11 @@ export async function collectKeys(readers: readonly RangeReader[], options: Coll
   let end = endOffset
   const files = await Promise.all(readers.map(openFile))
   await forEachOrdered(files, { ...narrow, columns: keyColumns, partitionColumn, fromOffset, endOffset }, (view, order) => {
-    for (const row of order) {
-      const key = keyAt(view, row)
+    const { key } = view
+    for (let i = 0; i < order.length; i++) {
+      const row = order[i]!
       const offset = offsetAt(view, row)!
-      if (key === null || map.put(key, offset)) continue
+      if (lengthAt(key, row) < 0 || map.put(key!.bytes, offset, key!.offsets[row], key!.offsets[row + 1])) continue
       end = offset
       return false
     }
@@ -96,7 +99,7 @@ export async function collectKeys(readers: readonly RangeReader[], options: Coll
 /** Counts the superseded rows of a file. Returns null if `mergeByKey` could not rewrite the file. Throws like `collectKeys`. */
 export async function countSuperseded(
   reader: RangeReader,
-  { keys, fromOffset = 0, endOffset, cleared, withTombstones, partitionColumn }: SupersededOptions,
+  { keys, fromOffset = 0, endOffset, cleared, withTombstones, enough = Infinity, partitionColumn }: SupersededOptions,
 ): Promise<SupersededRows | null> {
   const map = new KeyOffsets(keys)
   const mayLeave = tombstoneTest(cleared)
@@ -114,6 +117,7 @@ export async function countSuperseded(
     for (const row of order) {
       if (isSuperseded(view, row, map)) superseded++
       if (withTombstones && mayLeave(view, row)) tombstones++
+      if (superseded >= enough && (!withTombstones || tombstones >= enough)) return false
     }
     return true
   })
@@ -153,8 +157,8 @@ const keyAndValueColumns: ReadonlySet<TopicColumn> = new Set(['offset', 'key', '
 const narrow = { chunkBytes: rowGroupBytesDefault, chunkRows: rowGroupRowsDefault, asStored: true }
 
 function isSuperseded(view: RowView, row: number, map: KeyOffsets): boolean {
-  const key = keyAt(view, row)
-  return key !== null && map.get(key) > offsetAt(view, row)!
+  const { key } = view
+  return lengthAt(key, row) >= 0 && map.get(key!.bytes, key!.offsets[row], key!.offsets[row + 1]) > offsetAt(view, row)!
 }
 
 function tombstoneTest(cleared: SharedArrayBuffer | undefined): (view: RowView, row: number) => boolean {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
 import { RestoredValues } from '../../../storage/parquet/restored-values.ts'
 import { rowView } from '../../../storage/parquet/row-view.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
@@ -274,7 +275,7 @@ test('compaction knows a tombstone with keyFields', async () => {
   const [key, value] = [await table.register('keys', keySchema), await table.register('users', userSchema)]
   const keyed = (n: number, body: Buffer | null) => ({ key: framed(key.id, [n * 2]), value: body && framed(value.id, body) })
   await table.write([keyed(1, user(1)), keyed(2, user(2)), keyed(1, null), keyed(2, user(3))])
-  const { memory: keys } = KeyOffsets.create(10, 1 << 20)
+  const { memory: keys } = KeyOffsets.create(10, 1 << 20, new SimEnv(1))
   const { files } = table
   await parquet.collectKeys({ files, keys, fromOffset: 0, endOffset: 4 })
   assert.deepEqual(await parquet.countSuperseded({ file: files[0]!, keys, endOffset: 4, withTombstones: true }), {

@@ -3,7 +3,9 @@ import { describe, test } from 'node:test'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
+import { Chaskey } from '../../../storage/parquet/chaskey.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
 import { plainFile, utf8 } from './sample-records.ts'
 import { fc } from '../../support/fast-check.ts'
 
@@ -42,7 +44,7 @@ describe('merging by key', () => {
       ['d', ''],
     ])
     const files = [newer, older]
-    const { memory: keys } = KeyOffsets.create(10, 1 << 20)
+    const { memory: keys } = KeyOffsets.create(10, 1 << 20, new SimEnv(1))
     assert.equal(await parquet.collectKeys({ files, keys, fromOffset: 0, endOffset: 15 }), 15)
     const merge = async (endOffset: number, dropTombstones: boolean) => {
       const merged = await parquet.mergeByKey({ files, compression: 'none', keys, endOffset, dropTombstones })
@@ -64,10 +66,11 @@ describe('merging by key', () => {
       superseded: 2,
       tombstones: null,
     })
+    assert.equal((await parquet.countSuperseded({ file: older, keys, endOffset: 15, withTombstones: false, enough: 1 }))!.superseded, 1)
   })
 
   test('nothing left is no file', async () => {
-    const { memory: keys } = KeyOffsets.create(1, 1 << 20)
+    const { memory: keys } = KeyOffsets.create(1, 1 << 20, new SimEnv(1))
     const merged = await parquet.mergeByKey({
       files: [await fileOf(0, [['a', null]])],
       compression: 'none',
@@ -81,12 +84,12 @@ describe('merging by key', () => {
   test('a full map ends where the first key had no room, and what is below is right all the same', async () => {
     const records = Array.from({ length: 500 }, (_, i): Keyed => [`key ${i % 300}`, `${i}`])
     const file = await fileOf(0, records)
-    const map = KeyOffsets.create(Infinity, 24 * 130)
+    const map = KeyOffsets.create(Infinity, 24 * 130, new SimEnv(1))
     const end = await parquet.collectKeys({ files: [file], keys: map.memory, fromOffset: 0, endOffset: 500 })
     assert.equal(end, map.size)
     assert.ok(end >= 90 && end < 130, `${end} keys`)
     // The rest, in a second pass whose rows supersede those of the first.
-    const next = KeyOffsets.create(Infinity, 1 << 20)
+    const next = KeyOffsets.create(Infinity, 1 << 20, new SimEnv(1))
     assert.equal(await parquet.collectKeys({ files: [file], keys: next.memory, fromOffset: end, endOffset: 500 }), 500)
     const merged = await parquet.mergeByKey({
       files: [file],
@@ -101,10 +104,26 @@ describe('merging by key', () => {
     )
   })
 
+  test('the hash of keys has the test vectors of Chaskey-12, and differs for each length and each byte', () => {
+    const hasher = new Chaskey(new Int32Array(Uint8Array.from({ length: 16 }, (_, i) => i * 0x11).buffer))
+    const hashOf = (bytes: Uint8Array): string => {
+      hasher.hash(Uint8Array.of(7, ...bytes, 7), 1, 1 + bytes.length)
+      return Buffer.from(hasher.digest.buffer).toString('hex')
+    }
+    const vectors = { 0: 'dd3e1849d6824555', 1: 'ed1da89ec93179ca', 16: 'd13970d7be9b2350', 63: 'fc7f9df7991b87bc' }
+    for (const [length, tag] of Object.entries(vectors))
+      assert.equal(hashOf(Uint8Array.from({ length: Number(length) }, (_, i) => i)).slice(0, 16), tag)
+    const keys = Array.from({ length: 50 }, (_, length) => new Uint8Array(length)).flatMap(zeros => [
+      zeros,
+      ...Array.from(zeros, (_, at) => zeros.with(at, 1)),
+    ])
+    assert.equal(new Set(keys.map(hashOf)).size, keys.length)
+  })
+
   test('any keys: the map says what a map of the language says', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.uint8Array({ maxLength: 3 }), fc.nat())), entries => {
-        const map = KeyOffsets.create(entries.length, 1 << 20)
+        const map = KeyOffsets.create(entries.length, 1 << 20, new SimEnv(1))
         const model = new Map<string, number>()
         for (const [key, offset] of entries) {
           assert.ok(map.put(key, offset))

@@ -21,6 +21,7 @@ import { joinBody } from '../../../storage/objects/keys.ts'
 import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
 import { NotMergeableError } from '../../../storage/parquet/errors.ts'
 import { readTable } from '../../../storage/parquet/parquet-library.ts'
 import { libraryFile } from './library-files.ts'
@@ -135,7 +136,7 @@ test('files that would lose rows are not merged', async () => {
   }
   const withoutOffset = table({ offset: vectorFromArray([1n, null], new Int64()) })
   await assert.rejects(parquet.mergeByOffset({ files: [withoutOffset], compression: 'none' }), NotMergeableError)
-  const { memory: keys } = KeyOffsets.create(10, 1 << 20)
+  const { memory: keys } = KeyOffsets.create(10, 1 << 20, new SimEnv(1))
   await assert.rejects(
     parquet.mergeByKey({ files: [withoutOffset], compression: 'none', keys, endOffset: 10, dropTombstones: false }),
     NotMergeableError,

@@ -9,6 +9,7 @@ import { NotMergeableError } from '../../../storage/parquet/errors.ts'
 import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
 import { readTable, writeTable } from '../../../storage/parquet/parquet-library.ts'
 import type { WrittenFile } from '../../../storage/parquet/topic-file-writer.ts'
 import { plainRecords } from './sample-records.ts'
@@ -82,7 +83,7 @@ test('files with different columns are merged into several row groups, and separ
 test('rows that retention and compaction by key leave keep their columns', async () => {
   const layout = { files, partitionColumn: 1, compression: 'none' } as const
   assertRows(await parquet.mergeByOffset({ ...layout, fromOffset: 29 }), [59])
-  const keys = KeyOffsets.create(100, 1 << 20).memory
+  const keys = KeyOffsets.create(100, 1 << 20, new SimEnv(1)).memory
   await parquet.collectKeys({ files, partitionColumn: 1, keys, fromOffset: 0, endOffset: 30 })
   assertRows(await parquet.mergeByKey({ ...layout, keys, endOffset: 30, dropTombstones: false }), inPartition(1).slice(20))
 })

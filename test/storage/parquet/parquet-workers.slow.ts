@@ -3,6 +3,7 @@ import { after, test } from 'node:test'
 import { tableFromArrays, tableFromIPC, tableToIPC } from 'apache-arrow'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
 import { NotMergeableError } from '../../../storage/parquet/errors.ts'
 import { ParquetWorkerError, ParquetWorkers } from '../../../storage/parquet/threads/parquet-workers.ts'
 import type { ParquetMetric } from '../../../storage/parquet/threads/parquet-workers.ts'
@@ -29,7 +30,7 @@ test('batches go through the threads and come back', async () => {
   assert.deepEqual(plainFile(part), plainRecords(batches))
   assert.deepEqual(plainRecords(slices), plainRecords(batches))
   assert.equal((await workers.mergeByOffset({ files: [joinBody(file.parquet!)], compression: 'zstd' })).rows, 1000)
-  const keys = KeyOffsets.create(100, 1 << 20).memory
+  const keys = KeyOffsets.create(100, 1 << 20, new SimEnv(1)).memory
   assert.equal(await workers.collectKeys({ files: [joinBody(file.parquet!)], keys, fromOffset: 0, endOffset: 1000 }), 1000)
   const kept = { files: [joinBody(file.parquet!)], compression: 'zstd', keys, endOffset: 1000, dropTombstones: false } as const
   assert.equal((await workers.mergeByKey(kept)).rows, 7)

@@ -8,6 +8,7 @@ import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
 import { readTable } from '../../../storage/parquet/parquet-library.ts'
 import { libraryFile } from './library-files.ts'
 import { seededRandom } from '../../support/env.ts'
@@ -59,7 +60,7 @@ test('rebuilt batches have the codec of the producer, and are no larger than wha
 
 /** The codecs in which the rows of these files come back: after a merge, after compaction by key, and when they are read together. */
 async function codecsAfterMerges(files: readonly Uint8Array[]): Promise<ReadonlySet<CodecName | null>> {
-  const keys = KeyOffsets.create(100, 1e6).memory
+  const keys = KeyOffsets.create(100, 1e6, new SimEnv(1)).memory
   const merged = await parquet.mergeByOffset({ files, compression: 'zstd' })
   const compacted = await parquet.mergeByKey({ files, compression: 'zstd', keys, endOffset: 0, dropTombstones: false })
   const reads = await Promise.all([joinBody(merged.parquet!), joinBody(compacted.parquet!), files].map(rebuilt))

@@ -6,6 +6,7 @@ import { lastOffset } from '../../../protocol/records/batch.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
 import type { ValueField } from '../../../storage/values/schema-growth.ts'
 import { plainFile } from './sample-records.ts'
 import { fc } from '../../support/fast-check.ts'
@@ -102,7 +103,7 @@ test('files with different columns are merged, with and without templates', asyn
 
 test('compaction by key drops tombstones, and no message whose value is in columns', async () => {
   const file = await encode(['{"a":1}', null, 'text', '{"b":"x"}'])
-  const { memory: keys } = KeyOffsets.create(10, 1 << 20)
+  const { memory: keys } = KeyOffsets.create(10, 1 << 20, new SimEnv(1))
   await parquet.collectKeys({ files: [file.bytes], keys, fromOffset: 0, endOffset: 4 })
   const counts = await parquet.countSuperseded({ file: file.bytes, keys, endOffset: 4, withTombstones: true })
   assert.deepEqual(counts, { superseded: 0, tombstones: 1 })
