@@ -8,13 +8,11 @@ import type { Cli } from './host.ts'
 import { addCommonOptions, inSession } from './session.ts'
 import type { CommonOptions, SessionHost } from './session.ts'
 
-export interface OffsetsOptions extends CommonOptions {
+interface OffsetsOptions extends CommonOptions {
   readonly version?: string
   readonly time?: string
   /** Lines of `topic,partition,offset`, as `kafka-consumer-groups.sh --reset-offsets --from-file` reads them. */
   readonly csv?: boolean
-  /** An alias of `url`. */
-  readonly http?: string
 }
 
 export function offsets(command: Command, cli: Cli): void {
@@ -33,10 +31,10 @@ export function offsets(command: Command, cli: Cli): void {
 }
 
 /** Prints the offsets and returns the exit code. The broker serves this HTTP route regardless of the setting `http.api`. */
-export function printOffsets(topic: string, options: OffsetsOptions, host: SessionHost): Promise<number> {
-  const { version = 'latest', time, csv, http, url = http } = options
+function printOffsets(topic: string, options: OffsetsOptions, host: SessionHost): Promise<number> {
+  const { version = 'latest', time, csv } = options
   const query = time === undefined ? `/${encodeURIComponent(version)}` : `?time=${encodeURIComponent(time)}`
-  return inSession(host, { ...options, url }, async ({ api, show }) => {
+  return inSession(host, options, async ({ api, show }) => {
     const response = await api.fetch(`/v1/topics/${encodeURIComponent(topic)}/versions${query}`)
     const answer = (await response.json().catch(() => null)) as (Partial<VersionOffsets> & { readonly error?: string }) | null
     const {
