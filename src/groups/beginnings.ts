@@ -9,7 +9,7 @@ import type { Place, TopicLogs } from './ports.ts'
 
 /** A consumer that begins at the start has fetched it within this time. */
 const FIRST_FETCH_MS = 3000
-/** If a leader takes longer, all records of its partitions count as lag. */
+/** If a leader takes longer, nothing is learned about its partitions. */
 const LEADERS_MS = 1000
 
 const keyOf = ({ topicId, partition }: Place): string => `${topicId} ${partition}`
@@ -38,8 +38,10 @@ export class Beginnings {
     const compare = async (): Promise<void> => {
       const after = await within(clock, LEADERS_MS, logs.startReadsOf(places))
       for (const [place, { count, end }] of before) {
-        if (after?.get(place)?.count === count) this.#offsets.set(keyOf(place), end)
-        else this.#offsets.delete(keyOf(place))
+        // A leader that is silent or new tells nothing.
+        const reads = (after?.get(place)?.count ?? -1) - count
+        if (reads === 0) this.#offsets.set(keyOf(place), end)
+        if (reads > 0) this.#offsets.delete(keyOf(place))
       }
     }
     clock.schedule(FIRST_FETCH_MS, () => void compare())

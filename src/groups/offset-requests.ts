@@ -512,6 +512,7 @@ export class OffsetRequests {
     const useOf = (topicId: TopicId): TopicUse => {
       if (assigned.get(topicId)?.length) return 'assigned'
       if (unassigned.has(topicId)) return 'not-assigned'
+      if (entry.group.protocolType === null && entry.consumer === null && entry.managed === null) return 'self-assigned'
       return hasLeft(topics.byId(topicId)?.name ?? '') ? 'not-subscribed' : 'unknown'
     }
     for (const [topicId, partitions] of [...assigned, ...unassigned])

@@ -12,9 +12,10 @@ import type { TopicIndex } from './ports.ts'
 
 /**
  * What the members of a group have to do with a topic. `not-assigned`: one subscribes to it, but the leader has assigned none of it.
- * `unknown`: the group has no member, is in a rebalance, or its subscriptions cannot be read.
+ * `self-assigned`: the group has never had a member, so its consumers choose their partitions themselves. `unknown`: the group has no
+ * member, is in a rebalance, or its subscriptions cannot be read.
  */
-export type TopicUse = 'assigned' | 'not-assigned' | 'not-subscribed' | 'unknown'
+export type TopicUse = 'assigned' | 'not-assigned' | 'not-subscribed' | 'self-assigned' | 'unknown'
 
 /** The partitions of one topic in which a group has committed or that are assigned to a member; all of them if it is `not-assigned`. */
 export interface TopicProgress {

@@ -30,8 +30,9 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
   const minutes = (one: Position): string => `${Math.floor(one.stalledMs(nowMs) / 60_000)} min`
   const where = (one: Position): string => `offset ${one.nextOffset} of partition ${one.partition} of ${topic} for ${minutes(one)}`
   const stalled = isDerived ? [] : longestFirst.filter(one => !one.isAtOpenTransaction && one.stalledMs(nowMs) >= STALL_MS)
-  const [stuck] = stalled
   const isUnread = ({ seen }: Position): boolean => seen.offset === null && !seen.isAssigned
+  const [hung, ...others] = stalled.filter(one => !isUnread(one))
+  const stuck = use === 'self-assigned' ? hung : stalled[0]
   const unread = isDerived ? [] : longestFirst.filter(isUnread)
   const inUnread = `${unread.reduce((sum, { seen }) => sum + seen.records, 0)} records in ${partitionsText(unread.map(one => one.partition).sort((a, b) => a - b))} of ${topic}`
   const records = positions.reduce((sum, { seen }) => sum + seen.records, 0)
@@ -57,7 +58,6 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
       'Start its consumers, unless they only run occasionally. If the group is no longer needed, delete it with bayou groups delete.'
     return { kind: 'no-member', topic, message, advice, isFault: false }
   }
-  const [hung, ...others] = stalled.filter(one => !isUnread(one))
   if (hung !== undefined && hasCommit) {
     const message = `The group has been stuck at ${where(hung)}.${others.length > 0 ? ` In total, ${others.length + 1} partitions are stuck.` : ''}`
     const advice =

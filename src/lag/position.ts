@@ -50,12 +50,15 @@ export class Position {
 
   observe(seen: Observation, nowMs: number): void {
     const { offset, logStartOffset } = seen
-    if (offset !== this.seen.offset || seen.beganAt !== this.seen.beganAt) {
+    if (offset !== this.seen.offset) {
       this.movedMs = Math.min(nowMs, seen.committedMs ?? nowMs)
       this.#next = null
       this.#emptyTo = 0
       this.#hasReturned = false
     }
+    // `beganAt` falls back if another consumer has read the start at the wrong moment, so that alone makes no record wait.
+    if (offset === null && seen.beganAt > this.nextOffset) this.#next = this.#lastAgeMs = null
+    if (offset === null) this.#emptyTo = Math.max(this.#emptyTo, seen.beganAt)
     // A consumer without a commit may have begun at the end under another coordinator, so only the records that arrive later are known to wait for it.
     if (offset === null && seen.isAssigned && !this.#wasAssigned) {
       this.#next = this.#lastAgeMs = null
@@ -88,7 +91,7 @@ export class Position {
   }
 
   get nextOffset(): number {
-    return this.#next?.offset ?? Math.max(this.seen.offset ?? this.seen.beganAt, this.seen.logStartOffset, this.#emptyTo)
+    return this.#next?.offset ?? Math.max(this.seen.offset ?? 0, this.seen.logStartOffset, this.#emptyTo)
   }
 
   /** A group that has committed beyond the start of an open transaction reads uncommitted records, and does not wait for it. */

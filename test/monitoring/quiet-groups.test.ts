@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { after, mock, test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
+import { Fetch } from '../../protocol/messages/01-fetch.ts'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
+import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
 import { SyncGroup } from '../../protocol/messages/14-sync-group.ts'
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
@@ -50,10 +52,10 @@ function subscribe(groupId: string, topic: string) {
     topicPartitions: [],
     subscribedTopicNames: [topic],
   }
-  return eventually(
-    'an assignment',
-    async () => (await client.send(ConsumerGroupHeartbeat, 1, member)).assignment?.topicPartitions.length === 1,
-  )
+  return eventually('an assignment', async () => {
+    const response = await client.send(ConsumerGroupHeartbeat, 1, member)
+    return response.assignment?.topicPartitions.length === 1 && response
+  })
 }
 
 /** Returns what a fresh measurement shows. */
@@ -249,4 +251,31 @@ test('a consumer that assigns itself one partition raises no alert for the other
     const { records, cause, severity } = await shown('own-choice', 'shared')
     assert.deepEqual([records, cause, severity], [String(offset), 'no-commit', 'info'])
   }
+  aheadMs += 600_000
+  assert.equal((await shown('own-choice', 'shared')).cause, 'no-commit', 'its own partition is quiet')
+  await write('shared')
+  aheadMs += 600_000
+  assert.equal((await shown('own-choice', 'shared')).cause, 'no-member')
+})
+
+test('a group at the end is not stuck if another consumer reads the start during its rebalance', async () => {
+  const [groupId, name] = ['tail', 'settings']
+  await cluster.createTopic(name, broker, 2)
+  for (const partition of [0, 1]) await write(name, DAY_MS, partition)
+  await commit(groupId, name, 2)
+  const { memberEpoch } = await subscribe(groupId, name)
+  const askForOffsets = () =>
+    client.send(OffsetFetch, 9, { groups: [{ groupId, memberId: 'one', memberEpoch, topics: [{ name, partitionIndexes: [0, 1] }] }] })
+  const hasLag = (lag: number) => eventually(`a lag of ${lag}`, async () => (await api.call('GET /groups/:group', { group: groupId })).lag === lag)
+  await askForOffsets()
+  await hasLag(0)
+  assert.equal((await shown(groupId, name)).records, '0')
+
+  await askForOffsets()
+  await client.send(Fetch, 12, { maxWaitMs: 0, minBytes: 0, topics: [{ topic: name, partitions: [{ partition: 1, fetchOffset: 0, partitionMaxBytes: 1000 }] }] })
+  await hasLag(2)
+  await shown(groupId, name)
+  aheadMs += 600_000
+  const { cause, seconds } = await shown(groupId, name)
+  assert.deepEqual([cause, seconds], [undefined, '0'])
 })
