@@ -21,9 +21,6 @@ export type LoadMode =
   | 'bursts'
   | 'spread'
   | 'transact'
-  | 'attack'
-  | 'groups'
-  | 'members'
   | 'reader'
   | 'times'
 
@@ -33,7 +30,6 @@ export interface LoadResult {
   readonly records?: number
   readonly valueBytes?: number
   readonly seconds?: number
-  readonly connectionsPerSecond?: number
   readonly firstMs?: number
   readonly recordsPerSecond?: number
   readonly megabytesPerSecond?: number
@@ -45,8 +41,6 @@ export interface LoadResult {
   readonly moveGapMs?: number
   readonly otherGapMs?: number
   readonly generatorLateMsMax?: number
-  /** By node id: the groups that have joined there, and the longest time that one of them has waited for an answer. */
-  readonly coordinators?: Readonly<Record<number, { readonly groups: number; readonly waitMsMax: number }>>
 }
 
 /** Flags of bench/load/main.go. */

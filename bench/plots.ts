@@ -69,15 +69,6 @@ const bars: readonly Bars[] = [
     names: /^consume-hot-(18|100|1k|10k)$/,
     store: 'minio',
   },
-  { file: 'freshness', title: 'Age of a row at a reader on delta-rs, p99', unit: 'ms', key: 'p99Ms', names: /^freshness-/, store: 'minio' },
-  {
-    file: 'topics',
-    title: 'PUTs of the lane by number of topics at the same traffic',
-    unit: '1/s',
-    key: 'lanePutsPerSecond',
-    names: /^topics-/,
-    store: 'minio',
-  },
 ]
 
 const lines: readonly { readonly file: string; readonly title: string; readonly names: RegExp; readonly store: StoreName }[] = [

@@ -1,6 +1,6 @@
 /** The results tables of docs/PERFORMANCE.md and of README.md beside this file: one figure in each row, with its range. key-figures.ts has the targets for them. */
 import { recipes } from './cases/bucket.ts'
-import { documentSets } from './json-documents.ts'
+import { interfacesCase } from './cases/interfaces.ts'
 import type { Report } from './results.ts'
 import type { Spread } from './stats.ts'
 import type { StoreName } from './stores.ts'
@@ -102,26 +102,11 @@ const details: Groups = {
     ['one record after the other', 'latency', 'ratioP50'],
     ['the same with kafkajs', 'latency-kafkajs', 'ratioP50'],
   ],
-  'Through a front, over the rate at the leader': [
-    ['kafkajs produces', 'front-kafkajs-produce', 'ratio'],
-    ['kafkajs consumes', 'front-kafkajs-consume', 'ratio'],
-    ['franz-go produces', 'front-produce', 'ratio'],
-    ['franz-go consumes', 'front-consume', 'ratio'],
-  ],
-  'From a commit of delta-rs to a consumer, ms': [
-    ...['p50', 'p99'].flatMap((p): Row[] => [
-      [`the table of a topic, ${p}`, 'appended-own', `${p}Ms`],
-      [`an attached table, ${p}`, 'appended-attached', `${p}Ms`],
-    ]),
-    ...['10k', '70k'].map((speed): Row => [`bursts of 10,000 attached rows at ${speed} rows/s, p99`, `appended-bursts-${speed}`, 'p99Ms']),
-  ],
   'Time without an acknowledgement, ms': [
     ['a move of a busy topic, p50', 'cluster-move', 'p50Ms'],
     ['the same, worst of ten', 'cluster-move', 'maxMs'],
   ],
-  'Flush of JSON with `auto` in one thread, MB/s': documentSets.map(name => [name, `json-flush-${name}`, 'autoMegabytesPerSecond']),
-  'The same as Avro, over the records a second of JSON': documentSets.map(name => [name, `schema-flush-${name}`, 'avroRatio']),
-  'The same as Protobuf': documentSets.map(name => [name, `schema-flush-${name}`, 'protobufRatio']),
+  'Interfaces; ratios are of CPU time unless the row says otherwise': interfacesCase.columns.map(({ key, title, unit }) => [`${title}, ${unit}`, 'interfaces', key, 'dir']),
 }
 
 /** A table of its own, because its cases take only a few minutes. */

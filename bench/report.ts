@@ -2,7 +2,6 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { renderGrowth } from './growth-table.ts'
 import { renderKeyFigures } from './key-figures.ts'
 import { renderKinds, renderSchemaKinds } from './kinds-table.ts'
 import { plotsOf } from './plots.ts'
@@ -28,7 +27,7 @@ const plotFolder = 'performance'
 export async function writeReport(files: readonly string[], folder = resultsFolder): Promise<void> {
   const report = await readReports(files)
   const parts = ['# Report', head(report), renderTargets(report), renderKeyFigures(report)]
-  parts.push(await writePlots(report, folder), renderGrowth(report) ?? '', renderTables(report))
+  parts.push(await writePlots(report, folder), renderTables(report))
   await writeFile(join(folder, 'report.md'), `${parts.join('\n\n')}\n`)
 }
 

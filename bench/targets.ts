@@ -1,5 +1,4 @@
 /** The targets of the full run (`npm run bench -- report`). */
-import { dataSets } from './json-documents.ts'
 import type { Report } from './results.ts'
 import { checks, targetTable } from './target-table.ts'
 import type { Target } from './target-table.ts'
@@ -84,18 +83,6 @@ const targets: readonly Target[] = [
       }),
   },
   {
-    figure: 'table freshness at 100 ms commits over delta-rs writing and reading alone; at 250k',
-    target: '≤ 1.0 ×, p50 and p99; p99 ≤ 500 ms',
-    measured: run =>
-      checks(
-        ...(['freshness-10k', 'freshness-70k'] as const).flatMap(name => [
-          { label: `${name.slice('freshness-'.length)} p50`, value: run.ratio(name, 'p50Ms', 'delta-queue'), unit: '×', most: 1 },
-          { label: 'p99', value: run.ratio(name, 'p99Ms', 'delta-queue'), unit: '×', most: 1 },
-        ]),
-        { label: '250k p99', value: run.get('freshness-250k', 'p99Ms'), unit: 'ms', most: 500 },
-      ),
-  },
-  {
     figure: 'CPU of the broker per GB produced (1 KiB)',
     target: 'main thread ≤ 3.5 s, all ≤ 8 s',
     measured: run =>
@@ -105,28 +92,9 @@ const targets: readonly Target[] = [
       ),
   },
   {
-    figure: 'memory: idle, under unthrottled load, growth under 30 minutes of load',
-    target: '≤ 120 MB, ≤ 500 MB, flat',
-    measured: run =>
-      checks(
-        { label: 'idle', value: run.get('idle', 'rssEndMb'), unit: 'MB', most: 120 },
-        { label: 'load', value: run.get('produce-1k', 'rssPeakMb'), unit: 'MB', most: 500 },
-        { label: 'growth', value: run.get('steady', 'rssSlopeMbPerHour'), unit: 'MB/h', most: 10 },
-      ),
-  },
-  {
-    figure: 'lane PUTs per second at the same traffic, 10,000 topics over one',
-    target: '0.9 … 1.1 ×',
-    measured: run => {
-      const [one, many] = [run.get('topics-1', 'lanePutsPerSecond'), run.get('topics-10000', 'lanePutsPerSecond')]
-      return checks({
-        label: '',
-        value: one === undefined || many === undefined ? undefined : many / one,
-        unit: '×',
-        least: 0.9,
-        most: 1.1,
-      })
-    },
+    figure: 'memory under unthrottled load',
+    target: '≤ 500 MB',
+    measured: run => checks({ label: '', value: run.get('produce-1k', 'rssPeakMb'), unit: 'MB', most: 500 }),
   },
   {
     figure: '1,000 partitions × 10 records/s; its CPU over that of one partition',
@@ -145,14 +113,6 @@ const targets: readonly Target[] = [
     measured: run => checks({ label: '', value: run.get('unbatched', 'requestsPerSecond'), unit: 'requests/s', least: 6000 }),
   },
   {
-    figure: 'restart after kill -9 with 1 GB unflushed',
-    target: 'serving within 5 s',
-    measured: run => {
-      const ms = run.get('restart', 'servingMs')
-      return checks({ label: '', value: ms === undefined ? undefined : ms / 1000, unit: 's', most: 5 })
-    },
-  },
-  {
     figure: 'simulated S3 Standard (PUT 60/200 ms)',
     stores: ['s3-standard'],
     target: 'ack p50 ≤ 1.6 × PUT p50; ≤ 40 PUTs/s of the lane; end to end p99 ≤ 350 ms',
@@ -163,59 +123,6 @@ const targets: readonly Target[] = [
         { label: 'smooth-10k p99', value: run.get('smooth-10k', 'p99Ms'), unit: 'ms', most: 350 },
         { label: 'bursts-10k p99', value: run.get('bursts-10k', 'p99Ms'), unit: 'ms', most: 350 },
       ),
-  },
-  {
-    figure: 'a row that delta-rs appends, to a waiting kafkajs consumer, at 10 commits/s',
-    target: 'p50 ≤ 150 ms, p99 ≤ 500 ms',
-    measured: run =>
-      checks(
-        ...['own', 'attached'].flatMap(table => [
-          { label: `${table} table p50`, value: run.get(`appended-${table}`, 'p50Ms'), unit: 'ms', most: 150 },
-          { label: 'p99', value: run.get(`appended-${table}`, 'p99Ms'), unit: 'ms', most: 500 },
-        ]),
-      ),
-  },
-  {
-    figure: 'bursts of 10,000 × 18 B through an attached table',
-    target: 'p99 ≤ 500 ms',
-    measured: run =>
-      checks(...['10k', '70k'].map(label => ({ label, value: run.get(`appended-bursts-${label}`, 'p99Ms'), unit: 'ms', most: 500 }))),
-  },
-  {
-    figure: '10,000 idle topics',
-    stores: ['minio'],
-    target: 'no request for their tables in a minute',
-    measured: run => checks({ label: '', value: run.get('idle-topics', 'tableRequests'), unit: 'requests', most: 0 }),
-  },
-  {
-    figure: 'flush of JSON topics on one thread, and the records that come back from columns',
-    stores: ['minio'],
-    target: '≥ 60 MB/s; ≥ 99.9 %',
-    measured: run =>
-      checks(
-        ...dataSets.flatMap(label => [
-          { label, value: run.get(`json-flush-${label}`, 'megabytesPerSecond'), unit: 'MB/s', least: 60 },
-          { label: '', value: run.get(`json-flush-${label}`, 'fromColumns'), unit: '%', least: 99.9 },
-        ]),
-      ),
-  },
-  {
-    figure: 'flush of Avro and of Protobuf on one thread, over the records a second of JSON with the same content',
-    stores: ['minio'],
-    target: '≥ 0.8 ×',
-    measured: run =>
-      checks(
-        ...dataSets.flatMap(label => [
-          { label, value: run.get(`schema-flush-${label}`, 'avroRatio'), unit: '×', least: 0.8 },
-          { label: '', value: run.get(`schema-flush-${label}`, 'protobufRatio'), unit: '×', least: 0.8 },
-        ]),
-      ),
-  },
-  {
-    figure: 'a filtered aggregate in DuckDB over a JSON topic, over the same in an optimised table of delta-rs',
-    stores: ['minio'],
-    target: '≤ 1.1 ×',
-    measured: run => checks({ label: '', value: run.get('json-query', 'ratio'), unit: '×', most: 1.1 }),
   },
 ]
 

@@ -1,40 +1,22 @@
 /** All cases, in the order in which they run. */
-import { adminCases } from './admin.ts'
 import { apacheCases } from './apache.ts'
-import { backupCases } from './backup.ts'
-import { linkCases } from './link.ts'
 import { bucketCases } from './bucket.ts'
-import { burstCases } from './bursts.ts'
+import { burstCases, manyPartitionsCases } from './bursts.ts'
 import type { Case } from './case.ts'
 import { clusterCases } from './cluster.ts'
 import { commitCases } from './commits.ts'
 import { consumeCases } from './consume.ts'
-import { costCases } from './costs.ts'
-import { currentTableCases } from './current-table.ts'
-import { derivedCases } from './derived.ts'
 import { eventCases } from './events.ts'
-import { freshnessCases } from './freshness.ts'
-import { frontCases } from './front.ts'
-import { growthCases } from './growth.ts'
-import { httpShareCases } from './http-shares.ts'
-import { icebergCases } from './iceberg.ts'
-import { jsonCases } from './json.ts'
+import { interfacesCase } from './interfaces.ts'
 import { kindCases } from './kinds.ts'
 import { latencyCases } from './latency.ts'
 import { lifeCases } from './life.ts'
-import { optimizeCases } from './optimize.ts'
-import { otherWriterCases } from './other-writers.ts'
 import { produceCases } from './produce.ts'
-import { backfillCases } from './backfill.ts'
-import { scaleCases } from './scale.ts'
 import { schemaKindCases } from './schema-kinds.ts'
-import { schemaCases } from './schemas.ts'
 import { securityCases } from './security.ts'
+import { sqlCases } from './sql.ts'
 import { sustainedCases } from './sustained.ts'
-import { trickleCases } from './trickle.ts'
-import { upkeepCases } from './upkeep.ts'
 import { waitingConsumerCases } from './waiting-consumers.ts'
-import { zoneCases } from './zones.ts'
 
 export const cases: readonly Case[] = [
   ...latencyCases,
@@ -44,34 +26,17 @@ export const cases: readonly Case[] = [
   ...sustainedCases,
   ...consumeCases,
   ...burstCases,
-  ...freshnessCases,
-  ...icebergCases,
-  ...currentTableCases,
-  ...derivedCases,
-  ...otherWriterCases,
-  ...optimizeCases,
+  ...manyPartitionsCases,
   ...eventCases,
   ...kindCases,
   ...lifeCases,
-  ...jsonCases,
-  ...backfillCases,
-  ...schemaCases,
   ...schemaKindCases,
-  ...scaleCases,
-  ...growthCases,
-  ...adminCases,
+  ...sqlCases,
+  interfacesCase,
   ...clusterCases,
   ...commitCases,
-  ...frontCases,
-  ...zoneCases,
-  ...costCases,
-  ...trickleCases,
   ...securityCases,
-  ...httpShareCases,
   ...apacheCases,
-  ...upkeepCases,
-  ...backupCases,
-  ...linkCases,
 ]
 
 /**

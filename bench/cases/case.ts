@@ -12,11 +12,10 @@ export type Theme =
   | 'Produce'
   | 'Consume'
   | 'Bursts and smooth load'
-  | 'Table freshness'
-  | 'Other writers'
   | 'JSON topics'
   | 'Topics with schemas'
   | 'Scale'
+  | 'Interfaces'
   | 'Several brokers'
   | 'Cost of the store'
   | 'Security'
@@ -82,7 +81,6 @@ export const cpuPerGb: Column = { key: 'cpuSecondsPerGb', title: 'CPU of the bro
 export const mainPerGb: Column = { key: 'mainSecondsPerGb', title: 'its main thread', unit: 's/GB', better: 'lower' }
 export const storePerGb: Column = { key: 'storeSecondsPerGb', title: 'CPU of the store', unit: 's/GB', better: 'lower' }
 export const clientPerGb: Column = { key: 'clientSecondsPerGb', title: 'CPU of the client', unit: 's/GB', better: 'lower' }
-export const putRate: Column = { key: 'putsPerSecond', title: 'PUTs', unit: '1/s', better: 'lower' }
 export const lanePutRate: Column = { key: 'lanePutsPerSecond', title: 'PUTs of the lane', unit: '1/s', better: 'lower' }
 
 export const bayouAlone: readonly Subject[] = ['bayou']

@@ -20,7 +20,6 @@ import { memoryFolder } from '../stores.ts'
 import type { Target } from '../target.ts'
 import type { Case, CaseContext } from './case.ts'
 import { bayouAlone, p50, p99 } from './case.ts'
-import { coordinatorsCase } from './coordinators.ts'
 import { crashCase } from './crash.ts'
 import { flushed, load, secondsOf } from './parts.ts'
 
@@ -34,7 +33,6 @@ export const clusterCases: readonly Case[] = [
   takeOverCase(200, 100),
   moveCase(),
   scaleCase(),
-  coordinatorsCase,
 ]
 
 function takeOverCase(topics: number, partitions: number): Case {

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
 func newClient(o options, extra ...kgo.Opt) (*kgo.Client, error) {
@@ -27,9 +26,6 @@ func newClient(o options, extra ...kgo.Opt) (*kgo.Client, error) {
 	}
 	if o.tls {
 		opts = append(opts, kgo.DialTLSConfig(&tls.Config{InsecureSkipVerify: true}))
-	}
-	if user, password, found := strings.Cut(o.login, ":"); found {
-		opts = append(opts, kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))
 	}
 	return kgo.NewClient(append(opts, extra...)...)
 }

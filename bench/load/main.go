@@ -5,8 +5,7 @@
 // Modes: create (a topic), latency (one record in flight), produce (as fast as it goes), blast (the same from batches that were encoded
 // once), consume (all there is), scan (the same, counting batches by their headers), bursts (open loop, end to end; -smooth spreads the
 // records evenly), spread (open loop over -topics topics and -connections producers, until acknowledged), transact (one transaction
-// after the other), attack (clients without a user, at -rate connections per second), groups (-connections groups of one member),
-// members (-groups groups that only send heartbeats and commit), reader (kafka-go, with a commit after each record), times (the producer
+// after the other), reader (kafka-go, with a commit after each record), times (the producer
 // of bursts alone, for -records records).
 // Every mode ends by itself: after -seconds, or after -timeout at the latest.
 package main
@@ -45,11 +44,8 @@ type options struct {
 	topics      int
 	version     string
 	tls         bool
-	login       string
 	clientID    string
 	shared      bool
-	groups      int
-	interval    float64
 }
 
 func main() {
@@ -81,12 +77,9 @@ func main() {
 	flags.IntVar(&o.topics, "topics", 1, "topics, NAME-0 and so on; with 1 it is NAME")
 	flags.StringVar(&o.version, "kafka-version", "", "newest Kafka whose requests are spoken, such as 3.7")
 	flags.BoolVar(&o.tls, "tls", false, "connect with TLS, and trust every certificate")
-	flags.StringVar(&o.login, "login", "", "NAME:PASSWORD for SASL/PLAIN")
 	flags.StringVar(&o.clientID, "client-id", "kgo", "client id")
 	flags.BoolVar(&o.shared, "shared", false, "bursts: other runs write to the topic, too; their records are read, but do not count")
 	flags.IntVar(&o.distinct, "distinct", 1024, "spread: values that are sent in turn")
-	flags.IntVar(&o.groups, "groups", 1, "members: groups")
-	flags.Float64Var(&o.interval, "interval", 5, "members: seconds between two requests of a group")
 	if err := flags.Parse(os.Args[2:]); err != nil {
 		fail(err)
 	}
@@ -95,7 +88,7 @@ func main() {
 
 	modes := map[string]func(options) (map[string]any, error){
 		"create": create, "latency": latency, "produce": produce, "blast": blast, "consume": consume, "scan": scan, "bursts": bursts,
-		"spread": spread, "transact": transact, "attack": attack, "groups": groups, "members": members, "reader": reader, "times": times,
+		"spread": spread, "transact": transact, "reader": reader, "times": times,
 	}
 	mode, ok := modes[os.Args[1]]
 	if !ok {

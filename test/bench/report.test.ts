@@ -56,7 +56,7 @@ describe('report of the bench', () => {
       report([result('bursts-10k', 'bayou', [{ p50Ms: 12, p99Ms: 33 }]), result('bursts-70k', 'bayou', [{ p50Ms: 12, p99Ms: 61 }])]),
     )
     assert.match(row(bad, 'end to end'), /\| no \|  \|  \|$/)
-    assert.match(row(good, 'restart'), /s \|  \|  \|  \|  \|$/)
+    assert.match(row(good, 'memory'), /MB \|  \|  \|  \|  \|$/)
   })
 
   it('has a column for MinIO in memory, and asks what is asked of S3 of S3', () => {
@@ -189,7 +189,7 @@ describe('choice of cases', () => {
   it('a whole name is that case, the beginning of names all that are not on request', () => {
     assert.deepEqual(names('latency|produce-1k'), ['latency', 'produce-1k'])
     assert.deepEqual(names('blast-1k'), ['blast-1k'])
-    assert.deepEqual(names('topics'), ['topics-1', 'topics-100', 'topics-10000'])
+    assert.deepEqual(names('events'), ['events-table', 'events-zstd', 'events-replay'])
   })
 
   it('what names nothing fails with the list, and an empty alternative names nothing more', () => {
