@@ -3,7 +3,7 @@
  * it leaves open, the other columns settle, or else the input is refused.
  */
 import { isIPv4 } from 'node:net'
-import { booleans, dates, hasShortYear, isId, isMissing, numbers } from './csv-readings.ts'
+import { booleans, dates, hasShortYear, isId, isIsoTime, isMissing, numbers } from './csv-readings.ts'
 import type { ColumnType, DateOrder, DecimalMark, Reading } from './csv-readings.ts'
 import type { Syntax } from './csv-rows.ts'
 import { invalid } from './refusal.ts'
@@ -23,6 +23,8 @@ export type Place = (line: number) => string
 
 /** Text is explained if most of this many first cells are something else. */
 const COUNTED_CELLS = 1000
+/** What JSON may have to escape. */
+const ESCAPED = /[^ !#-[\]-\uD7FF]/
 const NULL_HINT = 'If that marks a missing value, name it with --null'
 /** Names such as `appversion`, but not words such as `conversion` and `aversion`. */
 const VERSION = /(?<!con|extr[ao]|intro|(?<![a-z])(?:a|di|in|re))version|^release$/i
@@ -81,7 +83,12 @@ export class CsvColumn {
   }
 
   note(cell: string, line: number, place: Place): void {
-    if (this.#cells < COUNTED_CELLS || !this.#isAsJson(cell)) this.#note(cell, line, place)
+    if (this.#cells < COUNTED_CELLS || this.#isKey || !this.#isUsual(cell)) this.#note(cell, line, place)
+  }
+
+  /** Whether the cell tells nothing that the first cells have not. */
+  #isUsual(cell: string): boolean {
+    return this.readings.length === 0 ? !cell.startsWith(' ') : this.type === 'date' ? isIsoTime(cell) : this.#isAsJson(cell)
   }
 
   #note(cell: string, line: number, place: Place): void {
@@ -105,7 +112,7 @@ export class CsvColumn {
     const text = cell.trim()
     const reading = this.readings[0]
     if (text === '' || this.#nulls.includes(text)) return 'null'
-    if (reading === undefined) return JSON.stringify(cell)
+    if (reading === undefined) return ESCAPED.test(cell) ? JSON.stringify(cell) : `"${cell}"`
     const json = isMissing(text) ? 'null' : reading.jsonOf(text)
     if (json === null) throw new Error('the file changed while it was read')
     return json
@@ -115,11 +122,18 @@ export class CsvColumn {
     return this.#label + (this.#isAsJson(cell) ? cell : this.jsonOf(cell))
   }
 
-  /** A shortcut for the most common cells: short whole numbers among numbers, which every reading of numbers leaves as they are. */
+  /** A shortcut for the most common cells: short numbers among numbers, which all readings that are left leave as they are. */
   #isAsJson(cell: string): boolean {
-    if (this.readings[0]?.type !== 'number' || cell.length === 0 || cell.length > 15) return false
-    for (let at = 0; at < cell.length; at++) if (cell.charCodeAt(at) < 0x30 || cell.charCodeAt(at) > 0x39) return false
-    return (cell.length === 1 || !cell.startsWith('0')) && !this.#nulls.includes(cell)
+    const { readings } = this
+    if (readings[0]?.type !== 'number' || cell.length === 0 || cell.length > 15) return false
+    const hasPoints = readings.length === 1 && readings[0] === numbers['.'] && this.grouped === null && !this.#isVersion
+    let point = cell.length
+    for (let at = 0; at < cell.length; at++) {
+      const code = cell.charCodeAt(at)
+      if (code === 0x2e && hasPoints && point === cell.length && at > 0 && at < point - 1) point = at
+      else if (code < 0x30 || code > 0x39) return false
+    }
+    return (point === 1 || cell.charCodeAt(0) !== 0x30) && !this.#nulls.includes(cell)
   }
 
   #narrow(text: string, here: () => string): void {

@@ -48,13 +48,15 @@ const CLOCK = String.raw`(?:T|,? )(\d\d?):(\d\d)(:\d\d(?:\.\d+)?)?(?:\s?([ap])m)
 const DATE = new RegExp(`^${DAY}(?:${CLOCK})?$`, 'i')
 const parsed = { seconds: 0, nanos: 0 }
 
+export const isIsoTime = (text: string): boolean => parseTime(text, parsed) !== null
+
 /** Whether a date has a year of two digits, which could also be its day. */
 export const hasShortYear = (text: string): boolean => !/\d{4}/.test(text.replace(/\d:\d.*/, ''))
 
 /** `order` counts only where the cell leaves it open. Dates become ISO 8601, and those that are stay as they are. */
 function dateReading(order: DateOrder): Reading {
   const jsonOf = (text: string): string | null => {
-    if (parseTime(text, parsed) !== null) return `"${text}"`
+    if (isIsoTime(text)) return `"${text}"`
     const [, first, separator, second = '', third = '', hour, minute, seconds, half, zone = ''] = DATE.exec(text) ?? []
     // Versions look like 1.2.10 and 2024.1.5.
     if (first === undefined || (separator === '.' && third.length < 4 && Math.min(first.length, second.length, third.length) < 2))
@@ -71,7 +73,7 @@ function dateReading(order: DateOrder): Reading {
     const iso = `${year}-${padded(month)}-${padded(partOf('d'))}${clock}`
     // Account codes look like 4000.10.01 and 10-20-5100. Dates such as 9999-01-01 and 4712-12-31 stand for an open end.
     if (/^\d/.test(partOf('m')) && !/^(1[6-9]|2[01]|\d999|0001|\d{4}-12-31)/.test(iso)) return null
-    return parseTime(iso, parsed) === null ? null : `"${iso}"`
+    return isIsoTime(iso) ? `"${iso}"` : null
   }
   return { type: 'date', jsonOf }
 }

@@ -93,7 +93,7 @@ function objectOf(cells: readonly string[], columns: readonly (CsvColumn | null)
 }
 
 function note({ cells, line }: Row, columns: readonly (CsvColumn | null)[], header: Header, place: Place): void {
-  const width = columns.findLastIndex(column => column !== null) + 1
+  const width = cells.length < columns.length ? columns.findLastIndex(column => column !== null) + 1 : 0
   if (cells.length < width)
     throw invalid(
       `line ${line} has ${counted(cells.length, 'field')}, but the header has ${width}`,

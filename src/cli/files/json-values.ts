@@ -1,11 +1,13 @@
 /** Splits a stream of JSON into the elements of its array, or else into its values. Only white space is dropped, so numbers keep their digits. */
 import { isUtf8 } from 'node:buffer'
 import { messageOrUndefined } from '../../../storage/json/message-json.ts'
+import { skipStrictValue } from '../../../storage/values/json/json-syntax.ts'
 import { LINE_BYTES_MAX } from '../lines.ts'
 import { invalid } from './refusal.ts'
 
 const [QUOTE, BACKSLASH, COMMA, SPACE] = [0x22, 0x5c, 0x2c, 0x20]
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d]
+const PUNCTUATION = new Set(Buffer.from('{}[]:,"'))
 const LINES_HINT = 'To send each line as it is, use --format lines.'
 
 /** Yields the values that each chunk completes. Throws ApiError, after it has yielded the values before the fault. */
@@ -22,7 +24,7 @@ export async function* jsonValues(chunks: AsyncIterable<Buffer>): AsyncGenerator
   yield splitter.values
 }
 
-/** It only finds where values end. `JSON.parse` checks them. */
+/** It only finds where values end. They are checked when they are complete. */
 class Splitter {
   readonly values: Buffer[] = []
   #count = 0
@@ -44,9 +46,7 @@ class Splitter {
     for (let at = 0; at < chunk.length; at++) {
       const byte = chunk[at]!
       if (this.#isInString) {
-        this.#isInString = this.#isEscaped || byte !== QUOTE
-        this.#isEscaped = !this.#isEscaped && byte === BACKSLASH
-        this.#value[this.#length++] = byte
+        at = this.#addString(chunk, at)
       } else if (byte === SPACE || byte === 0x0a || byte === 0x0d || byte === 0x09) {
         this.#followsSpace = true
         if (this.#depth === 0 && !this.#isInArray && this.#length > 0) this.#complete()
@@ -57,6 +57,23 @@ class Splitter {
   end(): void {
     if (this.#isInArray || this.#depth > 0) throw invalid(`the JSON ends early, at value ${this.#count + 1}`, LINES_HINT)
     if (this.#length > 0) this.#complete()
+  }
+
+  /** Returns the position of the closing quote, or else the end of the chunk. */
+  #addString(chunk: Buffer, start: number): number {
+    const value = this.#value
+    let at = start
+    let length = this.#length
+    let isEscaped = this.#isEscaped
+    for (; at < chunk.length; at++) {
+      const byte = (value[length++] = chunk[at]!)
+      if (byte === QUOTE && !isEscaped) break
+      isEscaped = !isEscaped && byte === BACKSLASH
+    }
+    this.#length = length
+    this.#isEscaped = isEscaped
+    this.#isInString = at === chunk.length
+    return at
   }
 
   #isSeparator(byte: number): boolean {
@@ -87,12 +104,12 @@ class Splitter {
     this.#length = 0
     this.#count++
     if (!isUtf8(value)) throw invalid(`value ${this.#count} is not UTF-8`, 'Name the code page with --encoding, such as windows-1252.')
-    if (messageOrUndefined(value.toString()) === undefined) throw invalid(`value ${this.#count} is not valid JSON`, LINES_HINT)
+    if (skipStrictValue(value, 0, value.length) !== value.length && messageOrUndefined(value.toString()) === undefined) throw invalid(`value ${this.#count} is not valid JSON`, LINES_HINT)
     this.#hasOthers ||= this.#isInArray && value[0] !== OPEN_OBJECT
     this.values.push(value)
   }
 }
 
 function isInWord(byte: number): boolean {
-  return !'{}[]:,"'.includes(String.fromCodePoint(byte))
+  return !PUNCTUATION.has(byte)
 }

@@ -46,7 +46,7 @@ export async function* parquetRows(file: RangeReader, only: readonly unknown[] |
         const [label, read, print] = [JSON.stringify(name), cellReader(vector), printerOf({ name, type: vector.type }, annotations)]
         return only?.includes(name) === false ? [] : [(row: number) => `${label}:${print(read(row) as never)}`]
       }).flat()
-      const rowAt = (row: number): Buffer => Buffer.from(`{${members.map(member => member(row)).join(',')}}`)
+      const rowAt = (row: number): Buffer => Buffer.from(`{${joined(members, member => member(row))}}`)
       for (let at = 0; at < count; at += YIELDED_ROWS)
         yield Array.from({ length: Math.min(YIELDED_ROWS, count - at) }, (_, row) => rowAt(at + row))
       start += count
@@ -74,6 +74,7 @@ function valuePrinter({ name, type }: Pick<Field<DataType>, 'name' | 'type'>, an
   const annotation = annotations.get(name)
   const fields: readonly Field<DataType>[] = (DataType.isMap(type) ? type.children[0]!.type : type).children ?? []
   const inner = fields.map(field => printerOf(field, annotations))
+  const labels = fields.map(field => `${JSON.stringify(field.name)}:`)
   if (DataType.isUtf8(type)) return JSON.stringify
   if (DataType.isInt(type) || DataType.isBool(type) || DataType.isNull(type)) return String
   if (DataType.isFloat(type))
@@ -83,13 +84,20 @@ function valuePrinter({ name, type }: Pick<Field<DataType>, 'name' | 'type'>, an
   if (DataType.isTimestamp(type)) return (value: bigint) => `"${nanosText(value * NANOS_OF_UNIT[type.unit]!)}Z"`
   if (DataType.isTime(type)) return (value: bigint | number) => `"${nanosText(BigInt(value) * NANOS_OF_UNIT[type.unit]!).slice(11)}"`
   if (DataType.isBinary(type) || DataType.isFixedSizeBinary(type)) return (value: Uint8Array) => bytesText(Buffer.from(value), annotation)
-  if (DataType.isList(type)) return (value: never[]) => `[${value.map(item => inner[0]!(item)).join(',')}]`
+  if (DataType.isList(type)) return (value: never[]) => `[${joined(value, inner[0]!)}]`
   if (DataType.isMap(type))
-    return (value: [never, never][]) => `{${value.map(([key, item]) => `${asName(inner[0]!(key))}:${inner[1]!(item)}`).join(',')}}`
+    return (value: [never, never][]) => `{${joined(value, ([key, item]) => `${asName(inner[0]!(key))}:${inner[1]!(item)}`)}}`
   if (DataType.isStruct(type) && annotation !== 'variant')
     return (value: Map<string, never>) =>
-      `{${fields.map((field, at) => `${JSON.stringify(field.name)}:${inner[at]!(value.get(field.name)!)}`).join(',')}}`
+      `{${joined(fields, (field, at) => labels[at]! + inner[at]!(value.get(field.name)!))}}`
   throw invalid(`the column ${name} has the unsupported type ${annotation ?? type[Symbol.toStringTag]}`)
+}
+
+/** Quicker than `map` and `join`. */
+function joined<T>(items: readonly T[], print: (item: T, at: number) => string): string {
+  let text = ''
+  for (let at = 0; at < items.length; at++) text += at === 0 ? print(items[at]!, at) : `,${print(items[at]!, at)}`
+  return text
 }
 
 /** A whole number gets a fraction, so that its column is a DOUBLE whatever the values of a file are. */

@@ -94,13 +94,17 @@ export function chunkReader(data: Data, items: ItemCount): (row: number) => unkn
   }
   if (DataType.isStruct(type)) {
     const children = data.children.map(child => chunkReader(child, items))
-    return orNull(row => new Map(type.children.map(({ name }, i) => [name, children[i]!(row)])))
+    return orNull(row => type.children.reduce((map, { name }, i) => map.set(name, children[i]!(row)), new Map<string, unknown>()))
   }
   if (DataType.isList(type) || DataType.isMap(type)) {
     const offsets = data.valueOffsets as Int32Array
     const [first, second] = (DataType.isMap(type) ? data.children[0]! : data).children.map(child => chunkReader(child, items))
     const itemAt = second === undefined ? first! : (at: number) => [first!(at), second(at)]
-    return orNull(row => Array.from({ length: items.add(offsets[row + 1]! - offsets[row]!) }, (_, i) => itemAt(offsets[row]! + i)))
+    return orNull(row => {
+      const list: unknown[] = []
+      for (let at = offsets[row]!, end = at + items.add(offsets[row + 1]! - at); at < end; at++) list.push(itemAt(at))
+      return list
+    })
   }
   const vector = new Vector([data])
   return row => vector.get(row) as unknown
