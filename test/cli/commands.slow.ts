@@ -125,7 +125,9 @@ test('CSV becomes JSON with keys, and lines that get no columns are named', asyn
   assert.deepEqual([key, value], ['007', '{"id":"007","total":9.5}'])
   const input = Buffer.from('{"total":1}\n{"total":\n{"city":"Köln"}\n', 'latin1')
   assert.match((await bayou(env, 'produce sheet', { input })).error, /^bayou: warning: line 2 is not JSON.*\nbayou: warning: 2 of 3 lines/)
+  await output(env, 'topics create untyped -c bayou.value.format=bytes')
   assert.equal((await bayou(env, 'produce untyped', { input })).error, '')
+  assert.equal((await bayou(env, 'produce prose', { input: 'one\ntwo\n' })).error, '')
   assert.match(
     (await bayou(env, 'produce sheet --format lines', { input: '[{"total":1},{"total":2}]' })).error,
     /line 1 is a JSON array, which becomes a single record/,

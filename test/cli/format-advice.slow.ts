@@ -1,4 +1,4 @@
-/** The API, `bayou table` and the doctor see what the messages of a topic are, and advise the format `auto`. */
+/** The API, `bayou table` and the doctor see what the messages of a topic of bytes are, and advise the format `auto`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { apiAt, startCluster, urlOf } from '../admin/support.ts'
@@ -22,11 +22,12 @@ const topics = {
   json: [{ value: '{"at":"2026-01-01T00:00:00Z"}' }, { value: 'text' }],
   text: [{ value: '{no' }, { value: base64(withId(9999, avro(1))) }, { value: '{"a":1}' }],
 }
+const configs = { 'bayou.value.format': 'bytes' }
 for (const [topic, records] of Object.entries(topics)) {
-  await api.call('POST /topics', { name: topic, partitions: 2 })
+  await api.call('POST /topics', { name: topic, partitions: 2, configs })
   await api.call('POST /topics/:topic/records', { topic, records })
 }
-await api.call('POST /topics', { name: 'empty' })
+await api.call('POST /topics', { name: 'empty', configs })
 
 test('the preview has the format and the columns, and advice for keys only if they have fields', async () => {
   const preview = (topic: string) => api.call('GET /topics/:topic/table/preview', { topic })
@@ -36,8 +37,8 @@ test('the preview has the format and the columns, and advice for keys only if th
     columns: [{ name: 'amount', type: 'long' }, { name: 'keyFields.id' }],
     configs: { ...forValues, 'bayou.key.format': 'auto' },
   })
-  const { formats, configs } = await preview('proto')
-  assert.deepEqual([formats, configs], [['Protobuf'], forValues])
+  const proto = await preview('proto')
+  assert.deepEqual([proto.formats, proto.configs], [['Protobuf'], forValues])
   assert.deepEqual((await preview('json')).columns, [{ name: 'at', type: 'timestamp' }])
   for (const topic of ['text', 'empty']) assert.deepEqual((await preview(topic)).configs, {})
 })
