@@ -122,18 +122,17 @@ test('between the checkpoints of the lanes and the cut, only new commits of busy
     await broker.stop()
     rmSync(work, { recursive: true })
   })
-  const flush = async (topic: string, value: string) => {
-    const commits = () => globSync(join(work, 'store/topics', topic, '_delta_log/*.json')).length
-    const before = Math.max(1, commits())
+  const flush = async (topic: string, value: string, commits: number) => {
     await output(variablesOf(broker), `produce ${topic} -p 0`, { input: `${value}\n` })
-    await eventually('a flush', () => commits() > before)
+    await eventually('a flush', () => globSync(join(work, 'store/topics', topic, '_delta_log/*.json')).length === commits)
   }
-  for (const topic of ['idle', 'busy']) await flush(topic, 'one')
+  // The commits create the table, add the record, and note that no backfill is due.
+  for (const topic of ['idle', 'busy']) await flush(topic, 'one', 3)
 
   const [store, plain] = await Promise.all([openStore(broker.store, env), openStore(broker.store, env)])
   const newest = (pattern: string) => Math.max(...globSync(join(broker.store, 'lanes/*/*', pattern)).map(file => Number(basename(file))))
   const moveOn = async () => {
-    await flush('busy', 'two')
+    await flush('busy', 'two', 4)
     const segment = newest('0*')
     await eventually('a checkpoint with the second record', () => newest('checkpoints/*') > segment)
   }
@@ -150,6 +149,6 @@ test('between the checkpoints of the lanes and the cut, only new commits of busy
   const journal = await Journal.open(plain, env, { isReadOnly: true })
   const source = { store, env, journal, checkpoints: new InlineCheckpointEngine(), transactions: transactionLogOf(plain) }
   const { objects, warnings } = await takeCut(source)
-  assert.deepEqual([late, warnings], [['topics/busy/_delta_log/00000000000000000002.json'], []])
-  assert.equal(objects.flat().filter(({ key }) => key.startsWith('topics/busy/')).length, 5)
+  assert.deepEqual([late, warnings], [['topics/busy/_delta_log/00000000000000000003.json'], []])
+  assert.equal(objects.flat().filter(({ key }) => key.startsWith('topics/busy/')).length, 6)
 })
