@@ -14,7 +14,6 @@ import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
 import { hasTypedRows, withMessages, withMessagesOfKeys } from './fields/messages.ts'
 import { withMessageFields } from './fields/message-fields.ts'
-import { JSON_OF_BYTES } from './fields/other-columns.ts'
 import { topicViewOf } from './fields/topic-view.ts'
 import type { FieldServices, TopicView } from './fields/topic-view.ts'
 import type { Job } from './job.ts'
@@ -166,8 +165,6 @@ async function answer(
   lacks.push(...checked.lacks)
   await file?.take(isInFile === true ? join(job.folder, resultPath) : null)
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
-  if (views.some(({ hasRecords }) => hasRecords) && (await job.bytesAmong(inspection.readAsJson, renamed)).length > 0)
-    warnings.push(JSON_OF_BYTES)
   const tables = Array.from(sources.values(), ({ topic, table, current }) => ({
     name: topic.name,
     version: table.version,

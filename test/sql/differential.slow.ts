@@ -151,8 +151,8 @@ test('steady traffic is never refused beside backfills, merges, upserts and deri
   }
   // A flush waits for smaller backfills by itself.
   while (sent < 800) await produce(100, () => ({ amount: 1, noise: randomBytes(24_000).toString('base64') }))
-  await api.call('POST /derived-topics', { name: 'slim', sql: 'SELECT id, note FROM steady' })
-  await api.call('POST /derived-topics', { name: 'slimmer', sql: 'SELECT id FROM slim' })
+  await api.call('POST /derived-topics', { name: 'slim', sql: 'SELECT key, id, note FROM steady' })
+  await api.call('POST /derived-topics', { name: 'slimmer', sql: 'SELECT key, id FROM slim' })
   const [traffic, seen] = [new AbortController(), { backfill: false, merge: false }]
   const producing = (async () => {
     for (let round = 0; !traffic.signal.aborted; round++) {

@@ -96,6 +96,8 @@ test('a field of several types is seen whole, or the refusal says how to read it
     [[10], [null]],
     [['10'], ['n/a']],
   ])
+  assert.deepEqual(await advised('SELECT count(*) FROM kinds JOIN range(25) r(id) ON n = id', /in another column/), [[[3]]])
+  assert.deepEqual(await advised('SELECT n, n_string FROM kinds', /in another column/), [])
   const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT min(n) FROM kinds', allowIncomplete: true })
   assert.deepEqual([rows, warnings.length], [[[0]], 1])
 })
@@ -120,20 +122,33 @@ test('an ambiguous name is refused, with a statement for each meaning', async ()
     "SELECT count(*) /* é */ FROM events WHERE timestamp < '2021-01-01'",
     `SELECT count(e.id) FROM events AS e WHERE e."timestamp" < '2021-01-01';`,
     `SELECT count(*) FROM (SELECT timestamp FROM events) WHERE timestamp < '2021-01-01'`,
+    `SELECT count(*) FROM events WHERE timestamp::VARCHAR LIKE '2020%'`,
     `WITH e AS (FROM events) SELECT count(*) FROM e WHERE timestamp < '2021-01-01'`,
     `SELECT count(*) FROM events a, events b WHERE a.timestamp = b.timestamp AND b.timestamp < '2021-01-01'`,
   ])
     assert.deepEqual(await advised(sql, /"timestamp" of events is ambiguous/), [[[1]], [[0]]], sql)
   assert.deepEqual(await advised('SELECT count(*) FROM events a JOIN events USING (timestamp)', /is ambiguous/), [[[1]]])
+  assert.deepEqual(await advised('SELECT max(id) AS "offset" FROM events HAVING "offset" > 0', /is ambiguous/), [[[1]]])
   const erased = async (where: string) => (await api.call('POST /topics/:topic/erasures/preview', { topic: 'events', where })).records
   assert.deepEqual([await erased('id = 1'), await erased('value_offset = 7'), await erased('record."offset" = 7')], [1, 1, 0])
-  await assert.rejects(erased('"offset" = 7'), { code: 'INCOMPLETE', hint: undefined, suggestions: [] })
+  for (const where of ['"offset" = 7', `"offset"::TEXT = '7'`])
+    await assert.rejects(erased(where), { code: 'INCOMPLETE', hint: undefined, suggestions: [] })
 })
 
 test('a member of bytes is refused, since it would be NULL', async () => {
   await create('raw_json', ['{"user":{"id":7}}'])
-  for (const item of ["value ->> '$.user.id'", "value::JSON ->> '$.user.id'", "r.value -> 'user' ->> 'id'"])
-    assert.deepEqual(await advised(`SELECT ${item} FROM raw_json r`, /need decode/), [[['7']]], item)
+  for (const sql of [
+    "SELECT value ->> '$.user.id' FROM raw_json",
+    "SELECT value::JSON ->> '$.user.id' FROM raw_json",
+    "SELECT r.value -> 'user' ->> 'id' FROM raw_json r",
+    `SELECT from_json(value, '{"user":{"id":"TEXT"}}').user.id FROM raw_json`,
+    "SELECT e.value ->> 'id' FROM raw_json r, json_each(r.value) e",
+    "WITH e AS (SELECT value FROM raw_json) SELECT value ->> '$.user.id' FROM e",
+    "SELECT w ->> '$.user.id' FROM (SELECT v AS w FROM (SELECT value AS v FROM raw_json))",
+  ])
+    assert.deepEqual(await advised(sql, /need decode/), [[['7']]], sql)
+  const members = "SELECT r.key::VARCHAR AS key, e.value::VARCHAR, e.value ->> 'id' FROM raw_json r, json_each(decode(r.value)) e"
+  await expect(members, ['0', '{"id":7}', '7'])
   const preview = api.call('POST /topics/:topic/erasures/preview', { topic: 'raw_json', where: "(value ->> '$.user.id') = '7'" })
   await assert.rejects(preview, { code: 'INCOMPLETE' })
   await expect("SELECT value ->> 'id' FROM (SELECT e.* FROM raw_json r, json_each(decode(r.value)) e)", ['7'])
@@ -141,7 +156,8 @@ test('a member of bytes is refused, since it would be NULL', async () => {
 
 test('a cast that escapes, an unknown schema and an ignored since are refused', async () => {
   await create('gaps', ['{"city":"Köln"}'], { 'cleanup.policy': 'compact' })
-  assert.deepEqual(await advised(`SELECT count(*) FROM gaps WHERE value::VARCHAR LIKE '%Köln%'`, /decode\(value\)/), [[[1]]])
+  for (const rows of ['gaps WHERE value::VARCHAR', 'gaps WHERE concat(key, value)', '(SELECT value AS v FROM gaps) WHERE v::TEXT'])
+    assert.deepEqual(await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /decode\(value\)/), [[[1]]], rows)
   await refused(api.call('POST /sql', { sql: 'FROM current.gaps', since: 5 }), 422, 'INCOMPLETE', /"since" does not apply/)
   await send('gaps', '{"city":')
   await expect('SELECT count(city) FROM gaps', [1])

@@ -12,10 +12,11 @@ import type { PlanNode } from './derive/bound-plan.ts'
 import { nodesOf } from './derive/tree.ts'
 import { jsonNamesIn } from './json-names.ts'
 import { planOf } from './scan/plan.ts'
-import { tableUsesOf } from './table-uses.ts'
+import { CONCATENATIONS, JSON_FUNCTIONS, tableUsesOf } from './table-uses.ts'
 
 interface Node {
   readonly type?: unknown
+  readonly alias?: string
   readonly qualified_name?: { readonly path?: readonly string[] }
   readonly column_names?: readonly string[]
   readonly using_columns?: readonly string[]
@@ -64,11 +65,13 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
 
   const references: TableReference[] = []
   const [readAsJson, castToText] = [new Set<string>(), new Set<string>()]
+  const aliases: [alias: string, column: string][] = []
   let parsesValue = false
   const visit = (node: Node, ctes: readonly string[]): void => {
     assertReading(node)
-    if (node.type === 'FUNCTION') readAsJson.add(columnOf(jsonOperandOf(node)))
-    castToText.add(columnOf(textOperandOf(node)))
+    readAsJson.add(columnOf(jsonOperandOf(node) ?? castOperandOf(node, /^json$/i)))
+    for (const operand of textOperandsOf(node)) castToText.add(columnOf(operand))
+    if (node.alias !== undefined && node.column_names !== undefined) aliases.push([folded(node.alias), columnOf(node)])
     parsesValue ||= isDecodedValue(jsonOperandOf(node))
     const path = node.qualified_name?.path ?? []
     if (node.type === 'BASE_TABLE' && !namesCte(path, ctes)) {
@@ -92,6 +95,9 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     }
   }
   visit(statements[0]!, [])
+  const byAlias = Map.groupBy(aliases, ([alias]) => alias)
+  for (const names of [readAsJson, castToText])
+    for (const name of names) for (const [, column] of byAlias.get(name) ?? []) names.add(column)
   return {
     references,
     ...columnNamesOf(statements[0]!),
@@ -118,7 +124,8 @@ export async function bytesAsText(connection: DuckDBConnection, sql: string): Pr
   const bytes = operands.filter(({ return_type: type }) => nodesOf(type).some(({ id }) => id === 'BLOB'))
   const names = bytes.map(({ alias = '' }) => folded(alias))
   // The plan has the name that a column had before an alias.
-  const isAliased = nodesOf(await treeOf(connection, sql)).some(({ alias = '' }) => BYTES.includes(folded(alias)))
+  const isText = (node: Node): boolean => functionOf(node) === 'decode' || textOperandsOf(node).length > 0
+  const isAliased = nodesOf(await treeOf(connection, sql)).some(node => BYTES.includes(folded(node.alias ?? '')) && !isText(node))
   return names.every(name => BYTES.includes(name) && !isAliased) ? names : BYTES
 }
 
@@ -187,12 +194,18 @@ function functionOf(node: Node): string {
 
 export function jsonOperandOf(node: Node): Node | undefined {
   if (node['class'] === 'LAMBDA') return node['syntax_type'] === 'LAMBDA_KEYWORD' ? undefined : (node['lhs'] as Node)
-  return node.type === 'FUNCTION' && /^(->>?|(from_)?json(_\w+)?)$/.test(functionOf(node)) ? firstArgumentOf(node) : undefined
+  return node.type === 'FUNCTION' && JSON_FUNCTIONS.test(functionOf(node)) ? firstArgumentOf(node) : undefined
 }
 
-function textOperandOf(node: Node): Node | undefined {
+/** Returns the expressions that a node casts to text. */
+function textOperandsOf(node: Node): Node[] {
+  if (CONCATENATIONS.test(functionOf(node))) return ((node['arguments'] ?? []) as Node[]).map(one => one['expression'] as Node)
+  return [castOperandOf(node, /^(varchar|text|string)$/i) ?? []].flat()
+}
+
+function castOperandOf(node: Node, types: RegExp): Node | undefined {
   const type = node['class'] === 'CAST' ? (node['type_expr'] as Node | undefined)?.['type_name'] : undefined
-  return /^(varchar|text|string)$/i.test(String(type)) ? (node['child'] as Node) : undefined
+  return types.test(String(type)) ? (node['child'] as Node) : undefined
 }
 
 function firstArgumentOf(node: Node): Node | undefined {

@@ -37,6 +37,9 @@ const ORDERING_FUNCTIONS: ReadonlyMap<string, number> = new Map([
   ...['min', 'max', 'least', 'greatest', 'median', 'quantile', 'quantile_disc'].map(name => [name, 0] as const),
   ...['arg_min', 'arg_max', 'argmin', 'argmax', 'min_by', 'max_by'].map(name => [name, 1] as const),
 ])
+export const JSON_FUNCTIONS = /^(->>?|(from_)?json(_\w+)?)$/
+/** These cast each argument to text. */
+export const CONCATENATIONS = /^concat(_ws)?$/
 const JSON_STEPS = new Set(['->', '->>', 'json_extract', 'json_extract_string', 'json_extract_path_text', 'json_value'])
 /** Every record has these columns, so a condition on them says which records a query is about. */
 const PLACE_COLUMNS = new Set(['partition', 'offset', 'timestamp'])
@@ -211,9 +214,7 @@ class Walk {
       ? [...['left', 'right', 'input'].map(name => child(node, name)), ...children(node, 'children')]
       : []
     for (const side of sides) noteCompared(operandsOf(side, scope))
-    const bytes = functionOf(node) === 'decode' ? given[0] : node['class'] === 'CAST' ? child(node, 'child') : undefined
-    const isText = node['class'] !== 'CAST' || /^(VARCHAR|TEXT|STRING|JSON)$/i.test(typeOf(node))
-    for (const { use, path } of bytes === undefined || !isText ? [] : operandsOf(bytes, scope))
+    for (const { use, path } of functionOf(node) === 'decode' ? operandsOf(given[0] ?? {}, scope) : [])
       if (path.length === 1) use.decoded.push(path[0]!)
     for (const [name, inner] of Object.entries(node)) {
       if (name !== 'subquery')
@@ -237,16 +238,17 @@ class Walk {
 }
 
 function mentionOf(path: readonly string[]): Mention {
-  return { path, table: [], role: 'value', constants: [], isText: false, isColumn: false, range: null }
+  return { path, table: [], role: 'value', constants: [], isConverted: false, isColumn: false, range: null }
 }
 
 /** Says what a node does with its operands. `isUnderCondition`: another condition may turn a result of false into true. */
 function rolesIn(node: Node, isUnderCondition: boolean): (readonly [Node, Partial<Mention>])[] {
   const [type, name] = [String(node['type']), functionOf(node)]
-  if (JSON_STEPS.has(name)) return [[argumentsOf(node)[0] ?? {}, { isJson: true }]]
-  if (node['class'] === 'LAMBDA' && keysOf(child(node, 'expr')) !== null) return [[child(node, 'lhs'), { isJson: true }]]
-  if (node['class'] === 'CAST' && /^JSON$/i.test(typeOf(node))) return [[child(node, 'child'), { role: 'cast', isJson: true }]]
-  if (node['class'] === 'CAST') return [[child(node, 'child'), { role: 'cast', isText: /^(VARCHAR|TEXT|STRING)$/i.test(typeOf(node)) }]]
+  if (JSON_FUNCTIONS.test(name)) return [[argumentsOf(node)[0] ?? {}, { isConverted: true }]]
+  if (CONCATENATIONS.test(name)) return argumentsOf(node).map(operand => [operand, { isConverted: true }])
+  if (node['class'] === 'LAMBDA' && keysOf(child(node, 'expr')) !== null) return [[child(node, 'lhs'), { isConverted: true }]]
+  if (node['class'] === 'CAST')
+    return [[child(node, 'child'), { role: 'cast', isConverted: /^(VARCHAR|TEXT|STRING|JSON)$/i.test(typeOf(node)) }]]
   const operands = [
     ...['left', 'right', 'input', 'lower', 'upper'].filter(side => side in node).map(side => child(node, side)),
     ...children(node, 'children'),
@@ -256,7 +258,8 @@ function rolesIn(node: Node, isUnderCondition: boolean): (readonly [Node, Partia
     return operands.map(operand => [operand, { role: node['distinct'] === true ? 'distinct' : 'presence' }])
   const isLike = /^!?~~\*?$/.test(name)
   const constants = operands.flatMap(operand => literalOf(operand) ?? [])
-  if (!(isLike || type.startsWith('COMPARE_')) || constants.length !== operands.length - 1) return []
+  if (!(isLike || type.startsWith('COMPARE_'))) return []
+  if (constants.length !== operands.length - 1) return operands.map(operand => [operand, { role: 'compared' }])
   const isEquality = (/^COMPARE_(EQUAL|IN)$/.test(type) || name.startsWith('~')) && !isUnderCondition
   const role = /LESS|GREATER|BETWEEN/.test(type) ? 'order' : isEquality ? 'equals' : 'differs'
   return operands.map(operand => [operand, { role, constants }])

@@ -44,8 +44,7 @@ export const recordAlias = 'record'
 
 /**
  * Returns the names of a record's own columns (such as `timestamp`) that a statement uses but may have meant as fields of the messages. A
- * name is not in doubt if the statement also uses an unambiguous spelling (`record.NAME` or `value_NAME`), or reads its bytes as text
- * (`decoded`).
+ * name is not in doubt if the statement also uses an unambiguous spelling (`record.NAME` or `value_NAME`), or passes it to `decode`.
  */
 export function doubtfulNames(paths: readonly (readonly string[])[], decoded: readonly string[]): string[] {
   const names = new Set(paths.map(([name]) => folded(name!)))

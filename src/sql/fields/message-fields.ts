@@ -245,7 +245,10 @@ async function textLacks(
     found.push(
       await check(parts, view, 'The bytes', async () => escapeLacks(job, view, await job.bytesAmong(inspection.castToText, renamed))),
     )
-  if (view.hasRecords) found.push(await check(parts, view, 'The bytes', () => unparsedLacks(job, view, renamed)))
+  if (view.hasRecords && inspection.readAsJson.length > 0)
+    found.push(
+      await check(parts, view, 'The bytes', async () => unparsedLacks(job, view, await job.bytesAmong(inspection.readAsJson, renamed))),
+    )
   const isParsed = (added?.columns.length ?? 0) > 0 || decodesValue
   const top = messageColumns(view.table.fields).map(({ names }) => names[0]!)
   found.push(

@@ -18,7 +18,6 @@ import type { Column, NamedColumn } from './columns.ts'
 import type { ColumnPair } from './former-unions.ts'
 import { asOfRecord, reworded } from './rewordings.ts'
 import type { SchemaChange } from './schema-change.ts'
-import type { Mention } from './table-use.ts'
 import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
 import type { Findings, Rewording, TopicView } from './topic-view.ts'
 import { isMain, isNumeric, mayBeUnion, mentionsOf, pathIn, scalarTypeOf, takesText } from './whole-fields.ts'
@@ -81,16 +80,21 @@ function waysToRead(view: TopicView, column: Column, others: readonly Column[], 
     return [reworded(label, mentions, nameOf => `coalesce(${[path, ...otherPaths].map(nameOf).join(', ')})`)]
   }
   const twins = twinsOf(column, all)
-  if (!others.every(other => twins.includes(other)) || mayBeUnion(view, twins)) return []
+  // In a statement that names another column of the field, a cast sees only one column.
+  const isNamed = (twin: Column): boolean => twin !== column && mentionsOf(view, pathIn(view, twin) ?? []).length > 0
+  if (!others.every(other => twins.includes(other)) || twins.some(isNamed) || mayBeUnion(view, twins)) return []
   const types = twins.map(scalarTypeOf)
   const unfit = mentions.filter(mention => !takesText(mention, types))
   const type = types.some(isNumeric) ? 'DOUBLE' : own
   const hasNumbers = unfit.some(({ constants }) => constants.some(constant => typeof constant === 'number'))
+  const isTyped = type !== '' && type !== 'VARCHAR'
+  // A comparison would cast the text back, and fail on the other values.
+  const needsType = hasNumbers || (isTyped && unfit.some(({ role }) => role === 'compared'))
   return [
-    ...(type === '' || type === 'VARCHAR'
-      ? []
-      : [reworded(`Ignore the values of ${name} that are no ${type}`, unfit, nameOf => `TRY_CAST(${nameOf(path)} AS ${type})`)]),
-    ...(hasNumbers ? [] : [reworded(`Read ${name} as text`, unfit, nameOf => `${nameOf(path)}::VARCHAR`)]),
+    ...(isTyped
+      ? [reworded(`Ignore the values of ${name} that are no ${type}`, unfit, nameOf => `TRY_CAST(${nameOf(path)} AS ${type})`)]
+      : []),
+    ...(needsType ? [] : [reworded(`Read ${name} as text`, unfit, nameOf => `${nameOf(path)}::VARCHAR`)]),
   ]
 }
 
@@ -189,7 +193,11 @@ export function ambiguityLacks(view: TopicView, columns: readonly string[], sql:
         `That of the Kafka record is ${recordAlias}.${field}, with the table alias ${recordAlias}.`
       )
     }),
-    choices: [isFixed ? [{ ...ofRecord, edits: ofRecord.otherEdits! }] : [{ label: `Use the ${own.join(' and ')} of the messages`, edits }, ofRecord]],
+    choices: [
+      isFixed
+        ? [{ ...ofRecord, edits: ofRecord.otherEdits! }]
+        : [{ label: `Use the ${own.join(' and ')} of the messages`, edits }, ofRecord],
+    ],
   }
 }
 
@@ -211,32 +219,32 @@ export async function escapeLacks(job: Job, view: TopicView, names: readonly str
   for (const name of names.filter(one => view.uses.some(({ paths }) => paths.some(([first]) => folded(first!) === one)))) {
     const escaped = `SELECT 1 FROM ${view.name} WHERE ${view.filter} AND strlen("${name}"::VARCHAR) > octet_length("${name}") LIMIT 1`
     if ((await job.select(escaped, 1, 'covered')).rowCount === 0) continue
-    const casts = mentionsOf(view, [name]).filter(({ isText }) => isText)
     found.push({
       lacks: [
         String.raw`A cast of "${name}" of ${view.topic} to text turns Köln into K\xC3\xB6ln and a quote into \x22. decode(${name}) is the text.`,
       ],
-      choices: [[asUtf8(name, casts)]],
+      choices: [[asUtf8(view, name)]],
     })
   }
   return joinedFindings(...found)
 }
 
-export const JSON_OF_BYTES = 'The key and the value of a record are bytes: JSON functions need decode(value).'
+const JSON_OF_BYTES = 'The key and the value of a record are bytes: JSON functions need decode(value).'
 
-/** Finds that a statement takes members from the bytes of `key` or `value`. For SQL these are a JSON string, so each member is NULL. */
-export async function unparsedLacks(job: Job, view: TopicView, sql: string): Promise<Findings> {
-  const parsedOf = (name: string): Mention[] => mentionsOf(view, [name]).filter(({ isJson }) => isJson)
-  const names = ['key', 'value'].filter(name => parsedOf(name).length > 0)
+/** Finds that a statement reads the bytes in `names`, `key` or `value`, as JSON. For SQL these are a JSON string, so each member is NULL. */
+export async function unparsedLacks(job: Job, view: TopicView, names: readonly string[]): Promise<Findings> {
   const found: Findings[] = []
-  for (const name of await job.bytesAmong(names, sql)) {
+  for (const name of names) {
     const hasMembers = String.raw`regexp_matches(decode("${name}", 'replace'), '^\s*[{[]')`
-    if ((await job.select(`SELECT 1 FROM ${view.name} WHERE ${view.filter} AND ${hasMembers} LIMIT 1`, 1, 'covered')).rowCount > 0)
-      found.push({ lacks: [JSON_OF_BYTES], choices: [[asUtf8(name, parsedOf(name))]] })
+    const { rowCount } = await job.select(`SELECT 1 FROM ${view.name} WHERE ${view.filter} AND ${hasMembers} LIMIT 1`, 1, 'covered')
+    found.push(rowCount > 0 ? { lacks: [JSON_OF_BYTES], choices: [[asUtf8(view, name)]] } : { warnings: [JSON_OF_BYTES] })
   }
   return joinedFindings(...found)
 }
 
-function asUtf8(name: string, mentions: readonly Mention[]): Rewording {
+/** Decodes the bytes where the statement converts them. If it does that after a subquery, they are decoded in the subquery. */
+function asUtf8(view: TopicView, name: string): Rewording {
+  const all = mentionsOf(view, [name])
+  const mentions = all.some(({ isConverted }) => isConverted) ? all.filter(({ isConverted }) => isConverted) : all
   return reworded(`Read the ${name} as UTF-8`, mentions, nameOf => `decode(${nameOf([name])}, 'replace')`)
 }

@@ -10,7 +10,7 @@ import type { Mention } from './table-use.ts'
 import type { Edit, Rewording, TopicView } from './topic-view.ts'
 
 /** On a topic without typed columns, a field gets its column only when a statement names it. */
-const FIELD_NOT_ADDED = /^Binder Error: .*"value_\w+"/
+const FIELD_NOT_ADDED = /^Binder Error: (?!.* must appear in the GROUP BY).*"value_\w+"/
 
 /** `change` gets a function that writes a path with the same table name as the mention. The columns of the result keep their names. */
 export function reworded(

@@ -10,7 +10,7 @@ export interface TableUse {
   readonly stars: readonly (readonly string[])[]
   /** Names that stand for the whole row, unless the table has such a column. */
   readonly rowNames: readonly string[]
-  /** Columns whose bytes are read as text. */
+  /** Columns that are passed to `decode`. */
   readonly decoded: readonly string[]
   /** Values that are sorted, or compared by size. */
   readonly ordered: readonly Operand[]
@@ -29,14 +29,12 @@ export interface Mention {
   readonly table: readonly string[]
   /**
    * What happens to the value. `presence`: it is counted or tested for NULL. `equals`, `differs` and `order`: it is compared with
-   * `constants`. `distinct`: its different values are counted. `value`: anything else.
+   * `constants`. `compared`: with another expression. `distinct`: its different values are counted. `value`: anything else.
    */
-  readonly role: 'presence' | 'distinct' | 'cast' | 'equals' | 'differs' | 'order' | 'value'
+  readonly role: 'presence' | 'distinct' | 'cast' | 'equals' | 'differs' | 'order' | 'compared' | 'value'
   readonly constants: readonly (string | number)[]
-  /** Whether it is cast to text. */
-  readonly isText: boolean
-  /** Set if it is cast to JSON, or if a member is taken from it as from JSON. */
-  readonly isJson?: true
+  /** Whether it is read as text or as JSON. */
+  readonly isConverted: boolean
   /** Whether it is a whole select item, and so gives its name to a column. */
   readonly isColumn: boolean
   /** In the UTF-8 bytes of the statement. Null unless it is written as names with dots. */
