@@ -8,8 +8,8 @@
 # `--http-api write` lets the console show and change records without a password, so the ports are published to this machine only.
 # On S3 nothing is kept on a disk: pass --store s3://bucket/prefix and the AWS variables, and leave bayou-data out. /tmp is for SQL.
 
-# The version of Node is the one that lib/own-node.js downloads on Linux. Another base needs the same Node, npm and glibc.
-ARG BASE=node:24.21.0-slim
+# Another base needs the same Node, npm and glibc.
+ARG BASE=node:26.15.1-slim
 
 # Builds dist/ as the npm package has it: the compiled broker and the console.
 FROM $BASE AS build

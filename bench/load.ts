@@ -65,7 +65,7 @@ export async function buildLoad(log: (line: string) => void): Promise<string> {
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error)
     throw new Error(
-      `the bench drives brokers with a Go program: it needs Go 1.26 or later (https://go.dev/dl) and the Go module proxy: ${reason}`,
+      `the bench drives brokers with a Go program: it needs Go 1.27 or later (https://go.dev/dl) and the Go module proxy: ${reason}`,
       {
         cause: error,
       },

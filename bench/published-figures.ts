@@ -106,7 +106,12 @@ const details: Groups = {
     ['a move of a busy topic, p50', 'cluster-move', 'p50Ms'],
     ['the same, worst of ten', 'cluster-move', 'maxMs'],
   ],
-  'Interfaces; ratios are of CPU time unless the row says otherwise': interfacesCase.columns.map(({ key, title, unit }) => [`${title}, ${unit}`, 'interfaces', key, 'dir']),
+  'Interfaces; ratios are of CPU time unless the row says otherwise': interfacesCase.columns.map(({ key, title, unit }) => [
+    `${title}, ${unit}`,
+    'interfaces',
+    key,
+    'dir',
+  ]),
 }
 
 /** A table of its own, because its cases take only a few minutes. */

@@ -3,7 +3,6 @@ const { runInThisContext } = require('node:vm')
 
 // Jest runs this file in a sandbox, with its own `require` and `process`, and without `import()`. The broker must run outside of it.
 exports.start = settings => {
-  const { getBuiltinModule } = runInThisContext('process')
-  const { createRequire } = getBuiltinModule === undefined ? require('node:module') : getBuiltinModule('module')
+  const { createRequire } = runInThisContext('process').getBuiltinModule('module')
   return createRequire(__filename)('./import.cjs')().then(({ start }) => start(settings))
 }

@@ -1,8 +1,9 @@
 // What the command and the library must know before they load the broker. Uses only syntax that old versions of Node understand.
 import { existsSync } from 'node:fs'
 
-export const majorMin = 24
+export const majorMin = 26
 export const nodeMajor = Number(process.versions.node.split('.')[0])
+export const tooOld = `bayou needs Node ${majorMin} or later; this is ${process.version}. Install it from https://nodejs.org.`
 
 /** Returns the URL of a module of src/. A checkout runs its TypeScript sources; the npm package contains only compiled code. */
 export function moduleUrl(name) {

@@ -21,7 +21,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           package-manager-cache: false
       - id: list
         run: node --print "'suites=' + JSON.stringify([...new Set([...require('./.ci/usual.ts').usual, ...require('./.ci/full.ts').full].map(suite => suite.name))])" >>"$GITHUB_OUTPUT"
@@ -36,7 +36,7 @@ jobs:
     timeout-minutes: 240
     # .ci/install.sh needs Debian and root. The reference deployment and the test of the image create namespaces.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init --privileged --shm-size 4g
     steps:
       - uses: actions/checkout@v6
@@ -45,7 +45,14 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
-      - run: apt-get update -qq && apt-get install -qq -y --no-install-recommends default-jdk-headless maven python3-venv python3-dev
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - run: apt-get update -qq && apt-get install -qq -y --no-install-recommends maven
       - uses: actions/setup-go@v6
         with:
           go-version: stable

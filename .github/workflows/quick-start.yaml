@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           package-manager-cache: false
       - run: npm ci --ignore-scripts && npm pack
       - uses: actions/upload-artifact@v6
@@ -34,8 +34,6 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, ubuntu-24.04-arm, macos-latest, windows-latest]
-        # With 22, bayou downloads its own Node.
-        node: [22, 24]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 15
     defaults:
@@ -44,7 +42,7 @@ jobs:
     steps:
       - uses: actions/setup-node@v6
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           package-manager-cache: false
       - uses: actions/download-artifact@v6
         with:
@@ -73,8 +71,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          # Too old for the broker, which must run on the Node that npm ci installs.
-          node-version: 22
+          node-version: 26
           package-manager-cache: false
       - run: npm ci
       - run: |

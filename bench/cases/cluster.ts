@@ -27,13 +27,7 @@ const PROBE_MS = 100
 const MOVES = 10
 const SCALE_ROUNDS = 9
 
-export const clusterCases: readonly Case[] = [
-  crashCase,
-  takeOverCase(10, 10),
-  takeOverCase(200, 100),
-  moveCase(),
-  scaleCase(),
-]
+export const clusterCases: readonly Case[] = [crashCase, takeOverCase(10, 10), takeOverCase(200, 100), moveCase(), scaleCase()]
 
 function takeOverCase(topics: number, partitions: number): Case {
   return {

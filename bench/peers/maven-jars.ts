@@ -7,7 +7,7 @@ import { runToEnd } from './processes.ts'
 
 const resolveMsMax = 15 * 60_000
 
-/** The class path; `name` is the folder in the cache. Rejects with an Error that says what is needed: java 17 and mvn. */
+/** The class path; `name` is the folder in the cache. Rejects with an Error that says what is needed: java 25 and mvn. */
 export async function mavenClassPath(pom: string, name: string, log: (line: string) => void): Promise<string> {
   await runToEnd('java', ['-version'], { timeoutMs: 30_000 })
   const version = createHash('sha256')

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs PostgreSQL and MySQL (from conda-forge) and the jars of pom.xml into ~/.cache/bayou, once. Prints three variables for `eval`:
-# PG_BIN and MYSQL_BIN, the folders of their programs, and CONNECT_JARS, the class path. Needs micromamba, Java 17 and Maven.
+# PG_BIN and MYSQL_BIN, the folders of their programs, and CONNECT_JARS, the class path. Needs micromamba, Java 25 and Maven.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 postgres=$(test/support/conda.sh postgresql postgresql=18)

@@ -22,15 +22,11 @@ const folders: readonly Folder[] = [
   { url: `${posix.dirname(import.meta.resolve('zod'))}/`, ...compiled },
 ]
 
-/** In these versions, any load hook breaks cycles of CommonJS modules, which some dependencies have. */
-const areHooksBroken = /^24\.[12]\./.test(process.versions.node)
-
 /** The URLs of modules that are known to be loaded, with all that they import. */
 export const loadedModules = new Set<string>()
 
 /** Runs `load`, during which imports within these folders are resolved without the file system, and read without further checks. */
 export async function withOwnImportsResolved<T>(load: () => Promise<T>): Promise<T> {
-  if (areHooksBroken) return await load()
   const hooks = registerHooks({
     resolve(specifier, context, next) {
       const folder = specifier.startsWith('.') ? folderOf(context.parentURL ?? '') : undefined

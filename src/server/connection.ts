@@ -143,7 +143,7 @@ export class Connection implements ExchangeOwner, ClientConnection {
     })
     this.#socket.setNoDelay(true)
     this.#socket.setKeepAlive(true, 60_000)
-    if (direct === null) socket.on('data', chunk => this.#guard(() => this.#received(chunk)))
+    if (direct === null) socket.on('data', (chunk: Buffer) => this.#guard(() => this.#received(chunk)))
     this.#socket.on('end', () => {
       this.#hasClientClosed = true
       this.#guard(() => this.#endAfterLastRequest())

@@ -142,7 +142,8 @@ function startOf(maintained: MaintainedTopic, source: Source, progress: TypingPr
   const lacksValues = (until: string): string => `Rows of current.${topic.name} may lack values until ${until}.`
   const inOneStep = (backlog: Backlog): BacklogStep => {
     const [waiting, step] = [backlog.rows, backlog.take(limits)]
-    if (!step.isLast) passing.push(`current.${topic.name} lacks about ${waiting} records that are not merged into its table yet. Try again.`)
+    if (!step.isLast)
+      passing.push(`current.${topic.name} lacks about ${waiting} records that are not merged into its table yet. Try again.`)
     return step.isLast ? step : noRecords
   }
   const isTyping = progress !== null && progress.files > 0
@@ -151,7 +152,9 @@ function startOf(maintained: MaintainedTopic, source: Source, progress: TypingPr
   const hasOtherColumns =
     stored !== null && ((progress !== null && hasChangedColumns(stored.facts, state)) || hasReturnedToBytes(stored, source, values))
   if (isTyping && (hasOtherColumns || dependsOnBackfill(progress, state, uses)))
-    (progress.problem === undefined ? passing : lacks).push(lacksValues(`its topic is typed again: bayou table ${topic.name} shows how far that is`))
+    (progress.problem === undefined ? passing : lacks).push(
+      lacksValues(`its topic is typed again: bayou table ${topic.name} shows how far that is`),
+    )
   if (current === null || stored === null) {
     const isDue = currentTableOf(topic) !== null
     const step = isDue ? inOneStep(new Backlog(state, topic.partitions, () => 0)) : whole()
@@ -193,7 +196,8 @@ function startOf(maintained: MaintainedTopic, source: Source, progress: TypingPr
 /** A backfill that only changes the types of some columns concerns no statement that reads others. Any field of an envelope may decide on a row. */
 function dependsOnBackfill({ stale, changing }: TypingProgress, { metadata }: TableState, uses: readonly TableUse[]): boolean {
   const rowPrefixes = envelopesOf(metadata).flatMap(outer => ['before', 'after'].map(name => [...outer, name, ''].join('.')))
-  const isOfRow = (path: string): boolean => (rowPrefixes.length === 0 ? !path.startsWith('_') : rowPrefixes.some(prefix => path.startsWith(prefix)))
+  const isOfRow = (path: string): boolean =>
+    rowPrefixes.length === 0 ? !path.startsWith('_') : rowPrefixes.some(prefix => path.startsWith(prefix))
   if (stale.length > 0 || changing.length === 0 || !changing.every(isOfRow)) return true
   const flaw = { text: '', causes: [], columns: changing.flatMap(path => path.split('.')) }
   return uses.some(use => use.stars.length + use.rowNames.length > 0 || isRead(flaw, use, []))

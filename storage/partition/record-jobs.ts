@@ -2,7 +2,7 @@
  * Work on the records of a single batch that takes too long for the event loop: a few kilobytes of compressed records can decompress to
  * tens of megabytes. Callers process up to `RECORD_BYTES_PER_TURN` themselves, and pass larger batches to these jobs.
  */
-import type { TransferListItem } from 'node:worker_threads'
+import type { Transferable } from 'node:worker_threads'
 import { decompress } from '../../protocol/records/compression.ts'
 import { downConvert, upConvert } from '../../protocol/records/message-set.ts'
 import type { DownConvertOptions } from '../../protocol/records/message-set.ts'
@@ -57,7 +57,7 @@ export class ThreadedRecordJobs implements RecordJobs {
   }
 
   async run<N extends Name>(name: N, ...given: Parameters<Functions[N]>): Promise<ReturnType<Functions[N]>> {
-    const transfers: TransferListItem[] = []
+    const transfers: Transferable[] = []
     const copied = given.map(argument => {
       if (!(argument instanceof Uint8Array)) return argument
       const copy = new Uint8Array(argument)

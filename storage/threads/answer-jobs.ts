@@ -1,6 +1,6 @@
 /** The side of a `JobThread` that runs in the thread. */
 import { parentPort } from 'node:worker_threads'
-import type { TransferListItem } from 'node:worker_threads'
+import type { Transferable } from 'node:worker_threads'
 import { messageOf } from '../tasks/message-of.ts'
 import { receive } from './end-thread.ts'
 import { lastInterruption } from './interruptible.ts'
@@ -12,7 +12,7 @@ import type { JobMessage } from './job-thread.ts'
  */
 export function answerJobs<Answer>(
   run: (job: never) => Answer,
-  transfersOf: (answer: Answer) => readonly TransferListItem[],
+  transfersOf: (answer: Answer) => readonly Transferable[],
   isFatal: (error: unknown) => boolean = () => false,
 ): void {
   if (parentPort === null) return
@@ -27,6 +27,6 @@ export function answerJobs<Answer>(
     }
     const interruption = lastInterruption()
     const message: JobMessage<Answer> = { ...outcome, isFatal: isBroken || interruption !== null, hasStalled: interruption === 'stalled' }
-    parentPort?.postMessage(message, 'answer' in outcome ? transfersOf(outcome.answer) : [])
+    parentPort?.postMessage(message, 'answer' in outcome ? [...transfersOf(outcome.answer)] : [])
   })
 }

@@ -1,5 +1,5 @@
 /**
- * Ends worker threads between two of their tasks. If `Worker.terminate` interrupts a thread while it sets up a codec of `node:zlib`, Node 24
+ * Ends worker threads between two of their tasks. If `Worker.terminate` interrupts a thread while it sets up a codec of `node:zlib`, Node
  * aborts the whole process ("close before init"). So does V8 if the thread is still evaluating its modules.
  */
 import type { MessagePort, Worker } from 'node:worker_threads'

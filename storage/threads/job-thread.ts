@@ -3,7 +3,7 @@
  * because its memory costs more than starting it again. Jobs run one at a time, in the order of the calls.
  */
 import type { Worker } from 'node:worker_threads'
-import type { TransferListItem } from 'node:worker_threads'
+import type { Transferable } from 'node:worker_threads'
 import { messageOf } from '../tasks/message-of.ts'
 import { endThread } from './end-thread.ts'
 import type { Clock, Timer } from '../env.ts'
@@ -54,7 +54,7 @@ export class JobThread<Job, Answer> {
   }
 
   /** Rejects with a `JobFailedError`, or with another error when the thread dies or is closed. A job that has stalled is run once more. */
-  run(job: Job, transfers: readonly TransferListItem[] = []): Promise<Answer> {
+  run(job: Job, transfers: readonly Transferable[] = []): Promise<Answer> {
     return this.#jobs.run(async () => {
       let message = await this.#post(job, transfers)
       if (message.hasStalled && transfers.length > 0) throw new Error('the thread has stood still, and the memory of its job is gone')
@@ -71,7 +71,7 @@ export class JobThread<Job, Answer> {
     this.#answer?.reject(new Error('the thread is closed'))
   }
 
-  async #post(job: Job, transfers: readonly TransferListItem[]): Promise<JobMessage<Answer>> {
+  async #post(job: Job, transfers: readonly Transferable[]): Promise<JobMessage<Answer>> {
     if (this.#closed) throw new Error('the thread is closed')
     this.#idle?.cancel()
     const worker = (this.#worker ??= this.#start())

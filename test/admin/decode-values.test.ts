@@ -16,8 +16,8 @@ const ofAvro = (type: unknown, ...parts: Parameters<typeof avro>) => shown(sourc
 const hex = (text: string) => Buffer.from(text, 'hex')
 const named = (name: string, ...fields: object[]): unknown => JSON.parse(record(name, ...fields))
 
-test('Avro longs keep all their digits', () => {
-  fc.assert(fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), value => ofAvro('long', value) === String(value)))
+test('Avro longs keep all their digits', async () => {
+  await fc.assert(fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), value => ofAvro('long', value) === String(value)))
 })
 
 test('the types of Avro', () => {
@@ -87,7 +87,7 @@ test('JSON becomes one line with its own digits', () => {
   assert.match(shown(source, Buffer.from('1}, "x": {2')), /not valid JSON/)
 })
 
-test('any bytes become JSON or a reason', () => {
+test('any bytes become JSON or a reason', async () => {
   const tree = sourceOf('AVRO', record('T', { name: 'a', type: ['null', 'float', 'string', { type: 'array', items: 'T' }] }))
   let decoded = 0
   const holds = (bytes: Uint8Array) => {
@@ -96,7 +96,7 @@ test('any bytes become JSON or a reason', () => {
       else decoded += Number(JSON.parse(text) !== null)
     }
   }
-  fc.assert(fc.property(fc.uint8Array({ max: 40, maxLength: 12 }), holds), { numRuns: 300 })
+  await fc.assert(fc.property(fc.uint8Array({ max: 40, maxLength: 12 }), holds), { numRuns: 300 })
   assert.ok(decoded > 20, String(decoded))
 })
 

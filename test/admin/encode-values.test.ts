@@ -26,7 +26,7 @@ const named = (name: string, ...fields: object[]): unknown => JSON.parse(record(
 const logical = (type: string, logicalType: string, more = {}) => ({ type, logicalType, ...more })
 const money = logical('bytes', 'decimal', { precision: 5, scale: 2 })
 
-test('the JSON of what another Avro library has written becomes the same bytes', () => {
+test('the JSON of what another Avro library has written becomes the same bytes', async () => {
   const fields: Record<string, [unknown, fc.Arbitrary<unknown>]> = {
     text: [['null', 'string'], fc.option(fc.string({ unit: 'grapheme' }))],
     ratio: ['double', fc.double({ noNaN: true })],
@@ -40,7 +40,7 @@ test('the JSON of what another Avro library has written becomes the same bytes',
   const [source, other] = [avroSource(schema), avsc.Type.forSchema(schema as never)]
   const values = fc.record(Object.fromEntries(Object.entries(fields).map(([name, [, value]]) => [name, value])))
   const holds = (value: unknown) => assert.deepEqual(encoded(source, shown(source, other.toBuffer(value))), other.toBuffer(value))
-  fc.assert(fc.property(values, holds), { numRuns: 60 })
+  await fc.assert(fc.property(values, holds), { numRuns: 60 })
 })
 
 test('the types, unions and defaults of Avro', () => {

@@ -27,14 +27,10 @@ test('a large record is never encoded at once, in a page or in a stream', async 
 })
 
 test('the pieces are the JSON of the value, wherever they are cut', async () => {
-  const property = fc.asyncProperty(
-    fc.jsonValue({ stringUnit: 'binary', maxDepth: 3 }),
-    fc.integer({ min: 1, max: 60 }),
-    async (json, size) => {
-      const value = { absent: undefined, json, list: [undefined, json] }
-      const pieces = await Array.fromAsync(jsonPieces(value, realEnv.clock, size))
-      assert.deepEqual(JSON.parse(pieces.map(piece => piece.toWellFormed()).join('')), JSON.parse(JSON.stringify(value)))
-    },
-  )
+  const property = fc.property(fc.jsonValue({ stringUnit: 'binary', maxDepth: 3 }), fc.integer({ min: 1, max: 60 }), async (json, size) => {
+    const value = { absent: undefined, json, list: [undefined, json] }
+    const pieces = await Array.fromAsync(jsonPieces(value, realEnv.clock, size))
+    assert.deepEqual(JSON.parse(pieces.map(piece => piece.toWellFormed()).join('')), JSON.parse(JSON.stringify(value)))
+  })
   await fc.assert(property, { seed: firstSeed + 6, numRuns: 30 })
 })

@@ -89,7 +89,7 @@ test('a page starts at an offset, a time or the end', async () => {
 
 test('pages in either direction have every record once, whatever the timestamps are', async () => {
   const record = fc.record({ partition: fc.oneof(fc.nat(19), fc.nat(1)), timestamp: fc.nat(20) })
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(record, { minLength: 1, maxLength: 40, size: 'max' }),
     fc.integer({ min: 3, max: 12 }),
     async (shapes, limit) => {

@@ -9,7 +9,7 @@ import { filterOf, matcherOf } from '../../src/http/api/kafka/text-matcher.ts'
 import { writtenBy, writtenText } from '../support/json-writers.ts'
 import { fc } from '../support/fast-check.ts'
 
-test('a text in ASCII is found where the lower case of the bytes has it, and only within the range', () => {
+test('a text in ASCII is found where the lower case of the bytes has it, and only within the range', async () => {
   const textOf = (units: string[], minLength: number, maxLength: number) =>
     fc.string({ unit: fc.constantFrom(...units), minLength, maxLength, size: 'max' })
   const alphabets = fc.constantFrom(['a', 'A', 'b'], ['a', 'A', 'z', 'Z', '@', '`', '[', '{', '\0'])
@@ -19,7 +19,7 @@ test('a text in ASCII is found where the lower case of the bytes has it, and onl
     const expected = hay.slice(start, end).toLowerCase().includes(text.toLowerCase())
     assert.equal(matcherOf(text, false)(Buffer.from(hay, 'latin1'), start, end), expected)
   })
-  fc.assert(agrees, { numRuns: 3000 })
+  await fc.assert(agrees, { numRuns: 3000 })
 })
 
 test('a text is found after bytes that repeat its end', () => {
@@ -41,7 +41,7 @@ test('a text is shown and found alike, whichever library has written the JSON', 
   assert.equal(shownText(String.raw`C:\u00fc`), String.raw`C:\u00fc`)
 })
 
-test('any part of a shown text is found, wherever its batch is cut into pieces', () => {
+test('any part of a shown text is found, wherever its batch is cut into pieces', async () => {
   const unit = fc.constantFrom(...String.raw`\ \\ \\ \" \/ / \n u00fc \u00fc \u6771 \uD83D \ude00 \u0022 \u005C \u000a \u00 ü a`.split(' '))
   const texts = fc.array(unit, { maxLength: 40, size: 'max' }).map(units => `"${units.join('')}`)
   const holds = (json: string, place: number, length: number, step: number) => {
@@ -51,12 +51,12 @@ test('any part of a shown text is found, wherever its batch is cut into pieces',
     const filter = filterOf(characters.splice(place % characters.length, length).join(''), true)
     assert.ok(bytes.some((_, at) => at % step === 0 && filter.hasMatch(bytes.subarray(at, at + step + filter.matchBytesMax))))
   }
-  fc.assert(fc.property(texts, fc.nat(), fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 60 }), holds), {
+  await fc.assert(fc.property(texts, fc.nat(), fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 60 }), holds), {
     numRuns: 2000,
   })
 })
 
-test('hits come once and in the order of time, whatever their sizes and wherever a search is continued', () => {
+test('hits come once and in the order of time, whatever their sizes and wherever a search is continued', async () => {
   // For each hit: the offsets and the time since the last one, and its size.
   const steps = fc.array(fc.tuple(fc.integer({ min: 1, max: 900 }), fc.nat(20), fc.constantFrom(10, 900_000)), { maxLength: 25 })
   const holds = fc.property(fc.array(steps, { minLength: 1, maxLength: 5 }), fc.integer({ min: 1, max: 40 }), (partitions, limit) => {
@@ -92,7 +92,7 @@ test('hits come once and in the order of time, whatever their sizes and wherever
         log.map(({ record }) => record),
       )
   })
-  fc.assert(holds, { numRuns: 500 })
+  await fc.assert(holds, { numRuns: 500 })
 })
 
 /** Returns how many times longer than its 100 reads of 25 ms a search takes, if the event loop runs each timer late by `delayMs`. */

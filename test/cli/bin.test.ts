@@ -1,28 +1,18 @@
 import assert from 'node:assert/strict'
-import { execFile, spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { execFile } from 'node:child_process'
 import { test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { root } from '../support/source-scan.ts'
 
-const bin = fileURLToPath(new URL('../../bin/bayou.js', import.meta.url))
-const run = promisify(execFile)
+const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: root })
 
-/** A Node of the machine that is too old to run the sources itself, if there is one. */
-const oldNode = ['/usr/bin/node', '/usr/local/bin/node'].find(path => {
-  if (!existsSync(path)) return false
-  const { stdout } = spawnSync(path, ['--version'], { encoding: 'utf8' })
-  const major = Number(/^v(\d+)/.exec(stdout)?.[1])
-  return major >= 18 && major < 24
+test('the bin runs on this Node', async () => {
+  assert.match((await node('bin/bayou.js', '--version')).stdout, /^\d+\.\d+\.\d+\n$/)
+  await assert.rejects(node('bin/bayou.js', 'config', '--nmu-partitions', '1'), { code: 2 })
 })
 
-for (const [name, node] of [
-  ['this Node', process.execPath],
-  ['an older Node', oldNode],
-] as const) {
-  test(`the bin runs on ${name}`, { skip: node === undefined ? 'there is none here' : false }, async () => {
-    const { stdout } = await run(node!, [bin, '--version'])
-    assert.match(stdout, /^\d+\.\d+\.\d+\n$/)
-    await assert.rejects(run(node!, [bin, 'config', '--nmu-partitions', '1']), { code: 2 })
-  })
-}
+test('an older Node is told which one the command and the library need', async () => {
+  const asOlder = "--import=data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '24.21.0' })"
+  for (const args of [['bin/bayou.js'], ['-e', "import('bayou').then(({ start }) => start())"], ['-e', "require('bayou').start()"]])
+    await assert.rejects(node(asOlder, ...args), { code: 1, stderr: /needs Node 26 or later; this is v\d/ })
+})

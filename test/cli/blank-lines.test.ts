@@ -20,7 +20,7 @@ test('blank lines are skipped with a note among JSON lines, and are values among
   assert.deepEqual(read(['12', '']), { sent: ['12', ''], warnings: [] })
 })
 
-test('however JSON lines arrive, all are sent, and no blank one goes without a note', () => {
+test('however JSON lines arrive, all are sent, and no blank one goes without a note', async () => {
   const chunks = fc.array(fc.array(fc.constantFrom('', '  ', '{"a":1}', '[2]')))
   const property = fc.property(chunks, given => {
     const all = [...given.flat(), '{}']
@@ -30,5 +30,5 @@ test('however JSON lines arrive, all are sent, and no blank one goes without a n
     assert.equal(warnings.length > 0, filled(all).length < all.length)
     assert.equal(/each sent as a record/.test(warnings.join()), filled(sent).length < sent.length)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

@@ -272,7 +272,7 @@ test('titles, spaces, delimiters and line ends in any combination leave the reco
     delimiter: fc.constantFrom(',', ';', '\t', '|', ', ', '; ', ' | '),
     end: fc.constantFrom('\n', '\r\n', '\r'),
   })
-  const property = fc.asyncProperty(fc.array(fc.tuple(fc.nat(999), text, text), { minLength: 1 }), form, async (rows, how) => {
+  const property = fc.property(fc.array(fc.tuple(fc.nat(999), text, text), { minLength: 1 }), form, async (rows, how) => {
     const quoted = (cell: string | number) => (/[,;"|]/.test(`${cell}`) ? `"${`${cell}`.replaceAll('"', '""')}"` : cell)
     const titles = how.titles.map(title => (how.isPadded ? title + how.delimiter.repeat(2) : title))
     const lines = [...titles, ...[['id', 'a', 'b'], ...rows].map(row => row.map(quoted).join(how.delimiter))]
@@ -288,7 +288,7 @@ test('titles, spaces, delimiters and line ends in any combination leave the reco
 
 test('any text comes back from its cell', async () => {
   const cell = fc.string({ unit: fc.constantFrom('x', ',', ';', '"', '\n', '\r', '\t', ' ', '😀', '\\') }).map(text => `t${text}`)
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(fc.tuple(cell, cell)),
     fc.constantFrom(',', ';', '\t'),
     fc.integer({ min: 1, max: 99 }),

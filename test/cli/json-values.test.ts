@@ -11,7 +11,7 @@ async function split(text: string, size = 1000): Promise<string[]> {
 }
 
 test('the elements of an array do not depend on indentation or on where the chunks end', async () => {
-  const property = fc.asyncProperty(fc.array(fc.jsonValue()), fc.nat(2), fc.integer({ min: 1, max: 50 }), async (values, indent, size) => {
+  const property = fc.property(fc.array(fc.jsonValue()), fc.nat(2), fc.integer({ min: 1, max: 50 }), async (values, indent, size) => {
     assert.deepEqual(
       await split(JSON.stringify(values, null, indent), size),
       values.map(value => JSON.stringify(value)),

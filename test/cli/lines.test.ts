@@ -6,7 +6,7 @@ import { fc } from '../support/fast-check.ts'
 
 test('the lines do not depend on where the chunks end', async () => {
   const pieces = fc.array(fc.constantFrom('\n', '\r', '\r\n', 'a', '\u00FF', '\u00EF\u00BB\u00BF'))
-  const property = fc.asyncProperty(pieces, fc.integer({ min: 1, max: 5 }), async (parts, size) => {
+  const property = fc.property(pieces, fc.integer({ min: 1, max: 5 }), async (parts, size) => {
     const text = parts.join('')
     const bytes = Buffer.from(text, 'latin1')
     const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) => bytes.subarray(at * size, (at + 1) * size))

@@ -34,13 +34,13 @@ test('properties are what Properties.load of Java reads', () => {
   assert.throws(() => load('\nstore=C:\\users'), /line 2 has \\u without/)
 })
 
-test('every map survives the escapes of properties', () => {
+test('every map survives the escapes of properties', async () => {
   const text = fc.string({ unit: fc.constantFrom(...'ab=: #!\\\n\r\t\fué'.split('')), minLength: 1 })
   const escaped = (each: string) => each.replaceAll(/[^abué]/g, c => ({ '\n': '\\n', '\r': '\\r' })[c] ?? `\\${c}`)
   const property = fc.property(fc.array(fc.tuple(text, text)), fc.constantFrom('=', ' : ', ' ', '=\\\r\n  '), (pairs, separator) => {
     assert.deepEqual(entries(pairs.map(pair => pair.map(escaped).join(separator)).join('\n')), Object.fromEntries(pairs))
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 test('the last line of a name counts, also for translated names', () => {

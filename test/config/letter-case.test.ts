@@ -10,7 +10,7 @@ const flips = fc.array(fc.boolean(), { minLength: 1 })
 const recased = (text: string, flip: boolean[]) =>
   text.replaceAll(/[a-z]/gi, (letter, at: number) => (flip[at % flip.length]! ? letter.toUpperCase() : letter.toLowerCase()))
 
-test('each word of each setting', () => {
+test('each word of each setting', async () => {
   const cases = settingNames.flatMap(name => {
     const { allowed, type } = settingOf(name)
     const listed = /^(?:one of|a list of) ((?:[\w.:,-]+, )*[\w.:,-]+)$/.exec(allowed)?.[1]?.split(', ')
@@ -28,11 +28,11 @@ test('each word of each setting', () => {
       assert.deepEqual(schema.safeParse(recased(word, flip)).data, schema.parse(word), `${name} = ${recased(word, flip)}`)
     }
   })
-  fc.assert(property, { numRuns: 10 })
+  await fc.assert(property, { numRuns: 10 })
   assert.equal(settingOf('listener.security.protocol.map').schema.parse('ssl:sasl_ssl, In:Plaintext'), 'ssl:SASL_SSL, In:PLAINTEXT')
 })
 
-test("each word of Bayou's topic configs, and none of Kafka's", () => {
+test("each word of Bayou's topic configs, and none of Kafka's", async () => {
   const stored = (name: string, value: string) =>
     topicConfigProblem(new Map([[name, value]]), defaultConfig()) === null ? canonicalConfigs(new Map([[name, value]]))[name] : null
   const property = fc.property(flips, flip => {
@@ -40,7 +40,7 @@ test("each word of Bayou's topic configs, and none of Kafka's", () => {
       for (const word of /one of: (.*)/.exec(check('?') ?? '')?.[1]?.split(', ') ?? [])
         assert.equal(stored(name, recased(word, flip)), word)
   })
-  fc.assert(property, { numRuns: 10 })
+  await fc.assert(property, { numRuns: 10 })
   assert.equal(stored('bayou.value.format', ' AUTO '), 'auto')
   assert.equal(stored('bayou.attach.value', 'Column:Body'), 'column:Body')
   assert.equal(stored('bayou.attach.from', 'LATEST'), 'latest')

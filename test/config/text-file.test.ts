@@ -11,9 +11,9 @@ const encodings = [
   (text: string) => Buffer.from(text, 'utf16le').swap16(),
 ]
 
-test('every encoding, mark and line end gives the same text', () => {
+test('every encoding, mark and line end gives the same text', async () => {
   const lines = fc.array(fc.string({ unit: 'grapheme', minLength: 1, maxLength: 8 }), { maxLength: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(lines, rest => {
       const all = ['# first', ...rest]
       for (const end of ['\n', '\r\n', '\r'])

@@ -71,9 +71,9 @@ test('a password without the quotes that it needs is refused with that cause, an
   assert.doesNotMatch(problemOf('sasl: {users:admin:Winter}'), /Winter|^$/)
 })
 
-test('whatever surrounds a password, it is in no message and causes no other error', () => {
+test('whatever surrounds a password, it is in no message and causes no other error', async () => {
   const marks = fc.string({ unit: fc.constantFrom(...'*&!#%@`[]{}|>:,?-"\'\\ \ta'.split('')), maxLength: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(marks, marks, (before, behind) => {
       assert.doesNotMatch(problemOf(`ssl.key.password: ${before}Winter${behind}\nnode.id: 1\n`), /Winter/)
     }),

@@ -48,7 +48,7 @@ test('nothing is offered in strings and comments, or for a new name', () => {
     assert.deepEqual(completed(marked), [], marked)
 })
 
-test('any text is split without loss and can be completed, and a quoted name is read back', () => {
+test('any text is split without loss and can be completed, and a quoted name is read back', async () => {
   const parts = fc.constantFrom('FROM', 'current', 'orders', ' ', '\n', '"', "'", '.', ',', '(', ')', '--', '/*', '$$', '1', '😀')
   const text = fc.oneof(fc.string({ unit: parts, maxLength: 20 }), fc.string())
   const property = fc.property(text, fc.nat(), (sql, position) => {
@@ -63,7 +63,7 @@ test('any text is split without loss and can be completed, and a quoted name is 
     assert.ok(found === null || (found.start <= caret && caret <= found.end && found.end <= sql.length))
     if (!sql.includes('\n')) assert.deepEqual(tokensOf(quoteName(sql)).map(nameOf), [sql])
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test('a chart sorts times, has a line for each category, and leaves out what is no number', () => {

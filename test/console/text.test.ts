@@ -9,9 +9,9 @@ import { quantileMs } from '../../src/http/api/contract/rates.ts'
 import { readerSnippets } from '../../console/table/reader-snippets.ts'
 import { fc } from '../support/fast-check.ts'
 
-test('a cell of an export is one quoted text that starts no formula', () => {
+test('a cell of an export is one quoted text that starts no formula', async () => {
   const unit = fc.constantFrom('=', '+', '-', '@', '\t', '\r', '\n', ' ', '"', ',', ';', 'a', '1', '＝', '\0')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit }), text => {
       const read = /^"((?:[^"]|"")*)"$/.exec(csvCell(text))![1]!.replaceAll('""', '"')
       assert.ok(read === text || read === `'${text}`)

@@ -22,10 +22,10 @@ test('structs become fields, whatever lists and maps are around them', () => {
   ])
 })
 
-test('any other text is shown as it is', () => {
+test('any other text is shown as it is', async () => {
   for (const text of ['', 'array<', 'array<struct<>>', 'long>']) assert.deepEqual(lines(parseType(text)), [text])
   const pieces = fc.array(fc.constantFrom('array<', 'struct<', 'map<', 'long', ':', ',', '>', 'a'))
-  fc.assert(fc.property(pieces, all => parseType(all.join('')).title !== '' || all.length === 0))
+  await fc.assert(fc.property(pieces, all => parseType(all.join('')).title !== '' || all.length === 0))
 })
 
 test('the fields of structs fold into their columns, and a dot in a name makes no struct', () => {

@@ -80,7 +80,7 @@ test('the broker allows the commits of the model', () => {
   assert.equal(commitBytesMax({ config: { flushBytes: Infinity }, isSplit: true } as never), 128 * 1024 ** 2)
 })
 
-test('no load overloads a thread, or needs fewer brokers than half of it', () => {
+test('no load overloads a thread, or needs fewer brokers than half of it', async () => {
   const rates = fc.integer({ min: 0, max: 1200 }).map(power => 10 ** (power / 100))
   const counts = fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 100_000 }))
   const loads = fc.record({
@@ -97,10 +97,10 @@ test('no load overloads a thread, or needs fewer brokers than half of it', () =>
     assert.ok(sizeCluster({ ...load, inBytesPerSecond: load.inBytesPerSecond / 2 }).brokers <= sizing.brokers)
     for (const prices of storePrices) assert.ok(Number.isFinite(monthlyBill(sizedUsage(load, sizing, prices), prices).total))
   })
-  fc.assert(holds, { numRuns: 500 })
+  await fc.assert(holds, { numRuns: 500 })
 })
 
-test('a rate is parsed or refused', () => {
+test('a rate is parsed or refused', async () => {
   assert.deepEqual(['0', '1.5GB/s', '2 MiB/s', '3kB'].map(byteRate), [0, 1.5e9, 2_097_152, 3000])
   const pieces = fc.array(fc.constantFrom('1', '9999', '.', '-', 'e', ' ', 'GB', 'KiB', '/s', 'constructor'), { maxLength: 4 })
   const holds = fc.property(pieces, parts => {
@@ -111,7 +111,7 @@ test('a rate is parsed or refused', () => {
       return error instanceof InvalidArgumentError
     }
   })
-  fc.assert(holds, { numRuns: 1000 })
+  await fc.assert(holds, { numRuns: 1000 })
 })
 
 test('bad input is refused with its reason', async () => {

@@ -143,16 +143,16 @@ test('the ACLs of an invalid file are known only if none can be missing', () => 
   assert.equal(parseDeclarations(acls, { ...config, 'authorizer.class.name': '' }).acls, null)
 })
 
-test('any text comes back from YAML and from JSON, and any damage is located', () => {
+test('any text comes back from YAML and from JSON, and any damage is located', async () => {
   const options = { seed: firstSeed + 152, numRuns: 60 }
   const roundTrip = fc.property(fc.string({ unit: 'binary', minLength: 1 }), user => {
     for (const print of [stringify, JSON.stringify] as ((value: unknown) => string)[])
       assert.partialDeepStrictEqual(parse(print({ quotas: [{ user, limits: {} }] })), { quotas: [{ entity: { user } }] })
   })
-  fc.assert(roundTrip, options)
+  await fc.assert(roundTrip, options)
   const damage = fc.property(fc.nat(file.length), fc.nat(5), fc.string({ maxLength: 3 }), (at, cut, text) => {
     const read = parse(file.slice(0, at) + text + file.slice(at + cut))
     if ('problem' in read) assert.match(read.problem, /^line \d+: /)
   })
-  fc.assert(damage, options)
+  await fc.assert(damage, options)
 })

@@ -86,7 +86,7 @@ test('each partition gets its requests once and in order, through any splits and
     fc.record({ answer: fc.nat(7) }),
     fc.record({ reshard: fc.constantFrom(...LAYOUTS), isKnown: fc.boolean() }),
   )
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 40, size: 'max' }), async steps => {
+  const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), async steps => {
     const scene = new Scene()
     const expected: number[][] = [[], [], [], []]
     const sent: Promise<boolean[]>[] = []

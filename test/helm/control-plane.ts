@@ -33,7 +33,7 @@ export async function startControlPlane(work: string): Promise<ControlPlane> {
   const { cert, key } = await authority.issue([{ shortName: 'CN', value: 'kubernetes' }])
   const token = randomUUID()
   const accountKey = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' })
-  const accountKeyFile = file('accounts.key', String(accountKey))
+  const accountKeyFile = file('accounts.key', accountKey)
   const kubeconfig = file(
     'kubeconfig',
     JSON.stringify({

@@ -15,8 +15,8 @@ import { fc } from '../support/fast-check.ts'
 
 const SEED = 848
 
-test('requests put together from their pieces are what the encoder of the protocol writes', () => {
-  fc.assert(
+test('requests put together from their pieces are what the encoder of the protocol writes', async () => {
+  await fc.assert(
     fc.property(validRequests({ topics: ['t'], topicIds: ['AAAAAAAAAAAAAAAAAAAAAQ'] }), valid => {
       const { api, version, request } = valid
       const frame = frameOf(valid, [])
@@ -66,7 +66,7 @@ describe('hostile clients', () => {
     const batches = fc.array(hostile, { minLength: 1, maxLength: 8, size: 'max' })
     const before = await attack.settled()
     await fc.assert(
-      fc.asyncProperty(batches, inputs => attack.send(inputs, inputs.length % 2 === 0)),
+      fc.property(batches, inputs => attack.send(inputs, inputs.length % 2 === 0)),
       { seed: SEED, numRuns: 80 },
     )
     await attack.cleanUp()

@@ -115,12 +115,12 @@ test('bad input is refused with a reason', async () => {
   assert.equal(await ask('DELETE /topics'), '405 METHOD_NOT_ALLOWED')
 })
 
-test('commas and brackets within strings do not count as values', () => {
+test('commas and brackets within strings do not count as values', async () => {
   const many = ',[{'.repeat(bodyValuesMax / 2)
   const property = fc.property(fc.string({ unit: fc.constantFrom('"', '\\', 'é', ',') }), text => {
     assert.deepEqual(parseBody(Buffer.from(JSON.stringify([text, many]))), [text, many])
   })
-  fc.assert(property, { seed: firstSeed + 24, numRuns: 30 })
+  await fc.assert(property, { seed: firstSeed + 24, numRuns: 30 })
 })
 
 test('a token for monitoring is no way around the authentication of the Kafka listeners', () => {

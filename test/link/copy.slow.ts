@@ -87,7 +87,7 @@ const steps = fc.array(
 )
 
 test('every committed record is at its offset: in memory, after a recovery, and in the table', async () => {
-  const sources = fc.sample(steps, { seed: firstSeed + 38, numRuns: 25 })
+  const sources = await fc.sample(steps, { seed: firstSeed + 38, numRuns: 25 })
   const logs = await mirror('random', sources.length)
   const expected: { offsets: number[]; end: number }[] = []
   for (const [partition, source] of sources.entries()) {

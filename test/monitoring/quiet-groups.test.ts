@@ -266,13 +266,18 @@ test('a group at the end is not stuck if another consumer reads the start during
   const { memberEpoch } = await subscribe(groupId, name)
   const askForOffsets = () =>
     client.send(OffsetFetch, 9, { groups: [{ groupId, memberId: 'one', memberEpoch, topics: [{ name, partitionIndexes: [0, 1] }] }] })
-  const hasLag = (lag: number) => eventually(`a lag of ${lag}`, async () => (await api.call('GET /groups/:group', { group: groupId })).lag === lag)
+  const hasLag = (lag: number) =>
+    eventually(`a lag of ${lag}`, async () => (await api.call('GET /groups/:group', { group: groupId })).lag === lag)
   await askForOffsets()
   await hasLag(0)
   assert.equal((await shown(groupId, name)).records, '0')
 
   await askForOffsets()
-  await client.send(Fetch, 12, { maxWaitMs: 0, minBytes: 0, topics: [{ topic: name, partitions: [{ partition: 1, fetchOffset: 0, partitionMaxBytes: 1000 }] }] })
+  await client.send(Fetch, 12, {
+    maxWaitMs: 0,
+    minBytes: 0,
+    topics: [{ topic: name, partitions: [{ partition: 1, fetchOffset: 0, partitionMaxBytes: 1000 }] }],
+  })
   await hasLag(2)
   await shown(groupId, name)
   aheadMs += 600_000

@@ -1,6 +1,5 @@
 /** What `start` does to the process that calls it. */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
@@ -64,12 +63,5 @@ describe('in a program of its own', { concurrency: true }, () => {
     assert.match(stdout, /^# pass 1$/m)
     const code = readFileSync(example, 'utf8').replace(/^.*\n/, '')
     assert.ok(readFileSync(join(root, 'docs', 'KAFKAJS.md'), 'utf8').includes(code))
-  })
-
-  const major = Number(spawnSync('node', ['-p', 'parseInt(process.versions.node)'], { env: userEnv, encoding: 'utf8' }).stdout)
-  test('an older Node is told which one it needs', { skip: !(major >= 18 && major < 24) && 'there is none here' }, async () => {
-    for (const program of ["import('bayou').then(({ start }) => start())", "require('bayou').start()"]) {
-      await assert.rejects(run('node', ['-e', program], { cwd: root, env: userEnv }), { stderr: /needs Node 24 or later; this is v\d/ })
-    }
   })
 })

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import duckdb from '@duckdb/node-api'
 import { ReleaseReport } from '../../.ci/release-report.ts'
-import { nodePackages } from '../../lib/own-node.js'
 import { problemsOf } from '../../scripts/release/checks.ts'
 import { withRuntimes } from '../../scripts/release/materials.ts'
 import { withRepository } from '../../scripts/release/repository.ts'
@@ -120,9 +119,10 @@ test('the bill of materials names Node.js and DuckDB as scanners know them', asy
   const { dependsOn } = dependencies.find(({ ref }) => ref === `bayou@${version}`)!
   assert.deepEqual(
     components.filter(component => dependsOn.includes(component['bom-ref'])).flatMap(({ cpe }) => cpe ?? []),
-    [`nodejs:node.js:${nodePackages['linux-x64'][1]}`, `duckdb:duckdb:${duckdb.version().slice(1)}`].map(
-      id => `cpe:2.3:a:${id}:*:*:*:*:*:*:*`,
-    ),
+    [
+      `nodejs:node.js:${/BASE=node:([\d.]+)/.exec(readFileSync(join(root, 'Dockerfile'), 'utf8'))![1]}`,
+      `duckdb:duckdb:${duckdb.version().slice(1)}`,
+    ].map(id => `cpe:2.3:a:${id}:*:*:*:*:*:*:*`),
   )
 })
 

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { start } from 'bayou'
 import { Kafka, logLevel } from 'kafkajs'
-import { nodePackages } from '../../lib/own-node.js'
 import { engineInfo } from '../../storage/delta/schema.ts'
 import { eventually } from '../support/broker.ts'
 import { root } from '../support/source-scan.ts'
@@ -89,12 +88,10 @@ test('require returns the same function', async () => {
   assert.equal(broker.url, null)
 })
 
-test('every stage of the image has the Node that Linux downloads, and a clone has none newer than any platform', () => {
+test('every stage of the image has one Node, of the major version that the tests run on', () => {
   const { devDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   const bases = readFileSync(join(root, 'Dockerfile'), 'utf8').match(/(?<=^FROM |^ARG BASE=)\S+/gm)
-  assert.deepEqual(new Set(bases), new Set([`node:${nodePackages['linux-x64'][1]}-slim`, '$BASE']))
-  const versions = Object.values(nodePackages).map(([, pinned]) => pinned!)
-  assert.equal(devDependencies.node, versions.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))[0])
+  assert.match([...new Set(bases)].join(' '), new RegExp(`^node:${parseInt(devDependencies.node)}[.\\d]+-slim \\$BASE$`))
 })
 
 test('package, chart, image and tables name one version', () => {

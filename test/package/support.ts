@@ -108,7 +108,7 @@ export async function checkMainJob(command: readonly string[], store: string, cw
     '--http',
     '127.0.0.1:0',
   ]
-  // In a process group of its own, so that a failed test also ends the children of npx and of the launcher.
+  // In a process group of its own, so that a failed test also ends the children of npx.
   const child = spawn(program, args, { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
   const closed = once(child, 'close')
   let output = ''

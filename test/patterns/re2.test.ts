@@ -39,11 +39,11 @@ test('what is no regular expression is refused with a reason', () => {
   for (const pattern of ['(', 'a{2,1}', '[b-a]', '\\', '*', '(?=a)']) assert.throws(() => compileRe2(pattern), /./, pattern)
 })
 
-test('the cost of a pattern is an upper bound for the size of its program', () => {
+test('the cost of a pattern is an upper bound for the size of its program', async () => {
   const pieces = String.raw`a b . | ( ) (?: (?i) (?P<n> [ ] [^ [] [[:alpha:] [: :] - ^ $ * + ? {2} {3,} {2,7} {0} {,5} { } \ \d \Q \E \pL \p{Greek} \x{61} \x61 \b \( \]`
   const piece = constantFrom(...pieces.split(' '))
   let compiled = 0
-  check(
+  await check(
     property(array(piece, { maxLength: 14 }), chosen => {
       const pattern = chosen.join('')
       const size = sizeOf(pattern)

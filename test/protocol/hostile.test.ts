@@ -58,12 +58,12 @@ suite('hostile bytes', () => {
     }
   })
 
-  test('a message with damaged bytes is refused, or read as something that can be written and read again', () => {
+  test('a message with damaged bytes is refused, or read as something that can be written and read again', async () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.integer({ min: 0, max: 255 }), fc.constantFrom(0, 1, 0x7f, 0x80, 0xff))), {
       minLength: 1,
       maxLength: 4,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(SAMPLES.length - 1), damage, (index, changes) => {
         const sample = SAMPLES[index] as Sample
         const bytes = Buffer.from(sample.bytes)
@@ -76,9 +76,9 @@ suite('hostile bytes', () => {
     )
   })
 
-  test('garbage', () => {
+  test('garbage', async () => {
     const codecs = DECLARED_APIS.flatMap(({ api }) => codecsOf(api).flatMap(codec => versionsOf(api).map(version => ({ codec, version }))))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(codecs.length - 1), fc.uint8Array({ maxLength: 300, size: 'max' }), (index, bytes) => {
         const chosen = codecs[index] as (typeof codecs)[number]
         decoded({ what: 'garbage', ...chosen, bytes: Buffer.alloc(0) }, bytes)

@@ -53,9 +53,9 @@ suite('primitive types', () => {
     equal(written(writer => writer.int64(2 ** 63)).toString('hex'), '7fffffffffffffff')
   })
 
-  test('the other numbers', () => {
+  test('the other numbers', async () => {
     const shorts = fc.integer({ min: -0x8000, max: 0x7fff })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), fc.integer(), shorts, fc.double(), (long, int, short, double) => {
         const bytes = written(writer => {
           writer.int64(long)
@@ -171,9 +171,9 @@ suite('chunks', () => {
     equal(bytes.subarray(-11).toString('hex'), `${'02'.repeat(10)}03`)
   })
 
-  test('messages stay as they were written, whatever is written later', () => {
+  test('messages stay as they were written, whatever is written later', async () => {
     const part = fc.oneof(fc.string({ maxLength: 100 }), fc.integer({ min: 0, max: 2000 }), fc.constant(70_000))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(part, { maxLength: 20 }), { maxLength: 20 }), messages => {
         const results = messages.map(parts => {
           const mine = new Writer()

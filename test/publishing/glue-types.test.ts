@@ -17,12 +17,12 @@ test('names in the types of Glue are plain, and plain ones stay as they are', ()
   )
 })
 
-test('any names become plain ones that differ by more than case', () => {
+test('any names become plain ones that differ by more than case', async () => {
   const name = fc.string({ unit: fc.constantFrom('😀', ...'aA_2-`:,<é'.split('')), minLength: 1, maxLength: 4 })
   const property = fc.property(fc.uniqueArray(name, { selector: one => one.toLowerCase(), minLength: 1, maxLength: 30 }), names => {
     const type = glueType(structOf(names))
     assert.match(type, /^struct<([a-zA-Z_]\w*:bigint[,>])+$/)
     assert.equal(new Set(type.slice('struct<'.length, -1).toLowerCase().split(',')).size, names.length)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

@@ -56,7 +56,7 @@ async function world(t: TestContext, brokers = 1) {
   return { mock, cluster, a, warnings, publisherOf, create, write }
 }
 
-test('names are valid in both catalogs, never change, and differ for topics that can exist together', () => {
+test('names are valid in both catalogs, never change, and differ for topics that can exist together', async () => {
   assert.deepEqual(['shop.public.orders', 'page-views', 'Orders'].map(entryName), ['shop_public_orders', 'page-views', 'orders__b7e8acdd'])
   const name = fc
     .tuple(fc.constantFrom('', 'x'.repeat(198), 'x'.repeat(245)), fc.stringMatching(/^[aA._-]{1,4}$/))
@@ -65,7 +65,7 @@ test('names are valid in both catalogs, never change, and differ for topics that
     assert.match(entryName(one), /^[a-z0-9_-]{1,240}$/)
     assert.equal(entryName(one) === entryName(other), one.replaceAll('.', '_') === other.replaceAll('.', '_'))
   })
-  fc.assert(property, { numRuns: 2000 })
+  await fc.assert(property, { numRuns: 2000 })
 })
 
 test('the current-state table has an entry that follows its columns, and leaves with the topic', async t => {

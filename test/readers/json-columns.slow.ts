@@ -59,7 +59,7 @@ test(`three readers agree with the documents in ${runs} tables with seed ${seed}
   const root = await mkdtemp(join(tmpdir(), 'bayou-json-columns-'))
   t.after(() => rm(root, { recursive: true }))
   const tables: { folder: string; columns: Record<string, unknown[]> }[] = []
-  for (const history of fc.sample(histories, { numRuns: runs, seed })) {
+  for (const history of await fc.sample(histories, { numRuns: runs, seed })) {
     const table = new JsonTable()
     for (const { documents, rows, merged } of history) {
       await table.flush(

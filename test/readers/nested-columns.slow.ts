@@ -21,7 +21,7 @@ const seed = Number(process.env['FUZZ_SEED'] ?? 1)
 test(`readers and writers agree on ${numRuns} tables with seed ${seed}`, { skip: noDeltaReaders }, async t => {
   const root = await mkdtemp(join(tmpdir(), 'bayou-nested-columns-'))
   t.after(() => rm(root, { recursive: true }))
-  const all = fc.sample(histories, { numRuns, seed })
+  const all = await fc.sample(histories, { numRuns, seed })
   const folders = all.map((_, i) => join(root, String(i)))
   for (const [i, history] of all.entries()) await writeTable(await tableOf(history), folders[i]!)
   const script = fileURLToPath(new URL('nested_columns.py', import.meta.url))

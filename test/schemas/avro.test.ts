@@ -71,7 +71,7 @@ test('a printed schema prints the same again, and is compatible with its source'
   }
 })
 
-test('any JSON is parsed or refused', () => {
+test('any JSON is parsed or refused', async () => {
   const word = fc.constantFrom(
     'type',
     'name',
@@ -104,5 +104,5 @@ test('any JSON is parsed or refused', () => {
     }
     assert.equal(parse(canonical).canonical, canonical)
   })
-  fc.assert(property, { numRuns: 1500 })
+  await fc.assert(property, { numRuns: 1500 })
 })

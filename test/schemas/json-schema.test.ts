@@ -94,7 +94,7 @@ test('no pattern is run by backtracking, and an explosion of alternatives is ref
   assert.throws(() => problems(text, { allOf }), /too complex/)
 })
 
-test('if two generated schemas are compatible, Ajv finds no value that only the writer accepts', () => {
+test('if two generated schemas are compatible, Ajv finds no value that only the writer accepts', async () => {
   const scalars = [null, true, 0, 1, 2, 1.5, '', 'a', 'ab', 'b']
   const values = [...scalars, [], {}, ...scalars.flatMap(value => [[value], [1, value], { a: value }, { b: value }, { a: 1, ab: value }])]
   const [small, name] = [fc.nat(2), fc.constantFrom('a', 'b')]
@@ -129,11 +129,11 @@ test('if two generated schemas are compatible, Ajv finds no value that only the 
       [],
     )
   })
-  fc.assert(property, { numRuns: 1500 })
+  await fc.assert(property, { numRuns: 1500 })
   assert.ok(compatible > 200, `${compatible}`)
 })
 
-test('any JSON is parsed and compared, or refused', () => {
+test('any JSON is parsed and compared, or refused', async () => {
   const word = fc.constantFrom(
     ...'type $ref $id enum items allOf oneOf not required properties patternProperties dependencies multipleOf minimum __proto__'.split(
       ' ',
@@ -156,5 +156,5 @@ test('any JSON is parsed and compared, or refused', () => {
       assert.ok(error instanceof Refusal, error as Error)
     }
   })
-  fc.assert(property, { numRuns: 1000 })
+  await fc.assert(property, { numRuns: 1000 })
 })

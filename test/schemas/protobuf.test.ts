@@ -135,18 +135,18 @@ function assertParsedOrRefused(text: string): void {
   parse(serialized(canonical))
 }
 
-test('a damaged text or descriptor is parsed or refused', () => {
+test('a damaged text or descriptor is parsed or refused', async () => {
   const words = files.map(text => text.split(/\b/))
   const ofText = fc.property(fc.nat(2), fc.nat(), fc.nat(), fc.nat(3), (file, at, from, count) => {
     const own = words[file]!
     assertParsedOrRefused(own.toSpliced(at % own.length, count, own[from % own.length]!).join(''))
   })
-  fc.assert(ofText, { numRuns: 250 })
+  await fc.assert(ofText, { numRuns: 250 })
   const descriptors = files.map(serialized)
   const ofBytes = fc.property(fc.nat(2), fc.nat(), fc.nat(255), (file, at, byte) => {
     const bytes = Buffer.from(descriptors[file]!, 'base64')
     bytes[at % bytes.length] = byte
     assertParsedOrRefused(bytes.toString('base64'))
   })
-  fc.assert(ofBytes, { numRuns: 120 })
+  await fc.assert(ofBytes, { numRuns: 120 })
 })

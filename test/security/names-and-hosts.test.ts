@@ -104,14 +104,14 @@ test('the subject of a certificate is written as Java writes it', () => {
   for (const [names, expected] of cases) assert.equal(distinguishedName(certificate(...names)), expected)
 })
 
-test('no value can pose as further attributes', () => {
+test('no value can pose as further attributes', async () => {
   const value = fc.string({ unit: fc.constantFrom(...'CN=,+\\ \n"#a'.split('')) })
   const property = fc.property(value, text => {
     const name = distinguishedName(certificate([attribute('550403', text)]))!.slice('CN='.length)
     assert.doesNotMatch(name.replaceAll(/\\./gs, ''), /[,+=#]/)
     assert.equal(name.replaceAll(/\\(.)/gs, '$1'), text)
   })
-  fc.assert(property, { numRuns: 200 })
+  await fc.assert(property, { numRuns: 200 })
   assert.equal(distinguishedName({ raw: hex('30800000') }), null)
 })
 

@@ -10,8 +10,8 @@ function framed(body: Uint8Array): Buffer {
   return frame
 }
 
-test('frames come out whole, in order and exactly sized, however the stream is cut', () => {
-  fc.assert(
+test('frames come out whole, in order and exactly sized, however the stream is cut', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ minLength: 8, maxLength: 20_000 }), { maxLength: 8 }),
       fc.array(fc.integer({ min: 1, max: 9000 }), { minLength: 1, maxLength: 10 }),
@@ -41,8 +41,8 @@ test('frames come out whole, in order and exactly sized, however the stream is c
   )
 })
 
-test('frames are the same when their bytes are read to where they belong', () => {
-  fc.assert(
+test('frames are the same when their bytes are read to where they belong', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ minLength: 8, maxLength: 200_000 }), { maxLength: 6 }),
       fc.array(fc.integer({ min: 1, max: 9000 }), { minLength: 1, maxLength: 10 }),

@@ -110,7 +110,7 @@ function questionsOf(messages: readonly (string | null)[]): [item: string, right
 test('each answer about messy JSON is right or refused', async t => {
   const [wrong, counts] = [[] as string[], { right: 0, INCOMPLETE: 0, ambiguous: 0, INVALID_SQL: 0 }]
   for (const seed of (process.env['SQL_SEEDS'] ?? '1,2,4').split(',').map(Number)) {
-    const [topic, files] = [`messy_${seed}`, fc.sample(file, { seed, numRuns: 3, unbiased: true })]
+    const [topic, files] = [`messy_${seed}`, await fc.sample(file, { seed, numRuns: 3, plugins: [fc.unbiased()] })]
     const format = ['bytes', 'auto', 'auto', 'auto', 'json'][seed % 5]!
     await api.call('POST /topics', { name: topic, partitions: 1, configs: { 'bayou.value.format': format } })
     for (const values of files) await send(topic, values).then(() => rowsOf(api, `SELECT count(*) FROM ${topic}`))

@@ -57,7 +57,7 @@ test('the search finds each name that an object repeats, however it is spelled, 
       (await job.select(`SELECT unnest(string_split(${repeatedNames}(encode(text)), chr(0))) FROM ${values}`, 1000)).rows.flat(),
     )
   }
-  for (const documents of [[deep], ...fc.sample(fc.array(objectOf(5), { minLength: 1, maxLength: 5 }), { numRuns: 80 })])
+  for (const documents of [[deep], ...(await fc.sample(fc.array(objectOf(5), { minLength: 1, maxLength: 5 }), { numRuns: 80 }))])
     assert.deepEqual(await namesIn(documents), new Set(documents.flatMap(({ repeated }) => repeated)), JSON.stringify(documents))
 })
 

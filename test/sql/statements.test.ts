@@ -88,7 +88,7 @@ test('anything but one query over tables is refused', async () => {
 
 test('names and texts stay what they are in generated SQL', async () => {
   const text = fc.string({ unit: fc.constantFrom(...Array.from('\'"\\;-/*$ \né😀a\0')), minLength: 1 })
-  const property = fc.asyncProperty(text, async value => {
+  const property = fc.property(text, async value => {
     const name = `n${value.replaceAll('\0', '')}`
     const reader = await connection.runAndReadAll(`SELECT ${literal(value)} AS ${identifier(name)}`)
     assert.deepEqual([reader.columnNames(), reader.getRows()], [[name], [[value]]])
@@ -138,7 +138,7 @@ test('values become JSON without loss', async () => {
   }
 })
 
-test('the text of a blob has its bytes, and no control characters but line breaks and tabs', () => {
+test('the text of a blob has its bytes, and no control characters but line breaks and tabs', async () => {
   const pieces = ['\\', 'x', '41', 'é', '\u009B', '\x1B', '\n'].map(text => Buffer.from(text))
   const property = fc.property(fc.array(fc.constantFrom(...pieces, Buffer.of(255))), parts => {
     const text = blobText(Buffer.concat(parts))
@@ -146,7 +146,7 @@ test('the text of a blob has its bytes, and no control characters but line break
     assert.deepEqual(Buffer.concat(read), Buffer.concat(parts))
     assert.doesNotMatch(text, /[^\P{Cc}\t\n\r]/u)
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test('the column offset without quotes gets its remedy, wherever the parser fails', async () => {

@@ -4,8 +4,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { encodeChecked, parseChecked } from '../../storage/json/checked-json.ts'
 import { fc } from '../support/fast-check.ts'
 
-test('a value is read as it was written, with a checksum or without', () => {
-  fc.assert(
+test('a value is read as it was written, with a checksum or without', async () => {
+  await fc.assert(
     fc.property(fc.json({ stringUnit: 'binary' }), json => {
       const value = JSON.parse(JSON.stringify({ inner: JSON.parse(json) }))
       assert.deepEqual(parseChecked(encodeChecked(value)), value)

@@ -12,9 +12,9 @@ function outcomeOf(parse: () => unknown): unknown {
   }
 }
 
-test('values and errors are those of JSON.parse', () => {
+test('values and errors are those of JSON.parse', async () => {
   const tokens = fc.array(fc.constantFrom(...'{ } [ ] , : " \\ "a" 0 1 - . e + true'.split(' '), ' ')).map(all => all.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(tokens, fc.json()), text => {
       assert.deepEqual(
         outcomeOf(() => parseWithNumbers(text, Number)),

@@ -7,7 +7,7 @@ import { fc } from '../support/fast-check.ts'
 const parts = ['<', '>', '&', '/', '<Key>', '</Key>', '<Key/>', '<Key ', '&amp;', '&#x110000;', '&#', ';', '\r\n', ' ', 'é', '😀', 'a']
 const texts = fc.string({ unit: fc.constantFrom(...parts) })
 
-test('any keys are read back as they were written, and no beginning of a document counts as whole', () => {
+test('any keys are read back as they were written, and no beginning of a document counts as whole', async () => {
   const property = fc.property(fc.array(texts), fc.nat(), (keys, cut) => {
     const entries = keys.map(key => `<Contents><KeyCount>1</KeyCount><Key a="b">${escapeXml(key)}</Key></Contents>`)
     const xml = `<?xml version="1.0"?><List>${entries.join('')}</List>`
@@ -17,14 +17,14 @@ test('any keys are read back as they were written, and no beginning of a documen
     )
     assert.deepEqual([rootOf(xml), rootOf(xml.slice(0, cut % xml.length))], ['List', null])
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
-test('damaged text yields only parts of itself', () => {
+test('damaged text yields only parts of itself', async () => {
   const property = fc.property(
     texts,
     xml => [...elementsOf(xml, 'Key')].every(part => xml.includes(part)) && (textOf(xml, 'Key') ?? '').length <= xml.length,
   )
-  fc.assert(property, { numRuns: 1000 })
+  await fc.assert(property, { numRuns: 1000 })
   assert.equal(textOf('<Key>&#x1F600;&#034;&apos;&other;</Key>', 'Key'), '😀"\'&other;')
 })

@@ -11,7 +11,7 @@ import { firstSeed } from '../support/seeds.ts'
 
 const { config } = loadConfig({ flags: {}, environment: {} })
 
-test('the part that keeps records longer deletes nothing that the topic or its declaration keeps', () => {
+test('the part that keeps records longer deletes nothing that the topic or its declaration keeps', async () => {
   const limit = fc.constantFrom('-1', '1000', '9000000000')
   const lag = fc.constantFrom('0', '1000', '9000000000')
   const configs = fc.record(
@@ -32,7 +32,7 @@ test('the part that keeps records longer deletes nothing that the topic or its d
     assert.deepEqual([lossOf(current, kept, config), lossOf(wanted, kept, config)], [null, null])
     assert.deepEqual(withLongerLife(kept, { ...kept, ...declared }, config), kept, 'a second pass changes nothing')
   })
-  fc.assert(keepsBoth, { seed: firstSeed + 175, numRuns: 1000 })
+  await fc.assert(keepsBoth, { seed: firstSeed + 175, numRuns: 1000 })
 })
 
 test('a topic is empty only if all leaders and its table say so, and its tables keep no earlier rows', async () => {

@@ -22,15 +22,15 @@ test('a declaration has a name, and may have partitions and configs', () => {
 
 const tricky = fc.string({ unit: fc.constantFrom('a', ' ', ';', '\n', '\r', '"', '\\', '=', 'é', '\u2028', ' partitions=2') })
 
-test('a value in quotes stays as it is', () => {
+test('a value in quotes stays as it is', async () => {
   const property = fc.property(tricky, text => {
     const [first, ...others] = declared(`a bayou.rack=${JSON.stringify(`<${text}>`)}; b`)
     assert.deepEqual([first!.configs, first!.partitions, others.length], [{ 'bayou.rack': `<${text}>` }, null, 1])
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
-test('any text is read or refused', () => {
+test('any text is read or refused', async () => {
   const property = fc.property(tricky, text => {
     try {
       assert.ok(declared(`a bayou.rack=${text}`).length > 0)
@@ -38,7 +38,7 @@ test('any text is read or refused', () => {
       assert.ok(error instanceof ConfigError, String(error))
     }
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test('a wrong declaration is named with its problem', () => {

@@ -15,14 +15,14 @@ const rulesOf = (text: string) => topicRules(defaultConfig({ 'topic.defaults': t
 const configsOf = (text: string, name: string, asked: Record<string, string> = {}) =>
   Object.fromEntries(withDefaults(rulesOf(text), name, new Map(Object.entries(asked))))
 
-test('a pattern means what its regular expression does', () => {
+test('a pattern means what its regular expression does', async () => {
   const text = (...units: string[]) => fc.string({ unit: fc.constantFrom(...units), minLength: 1, maxLength: 6 })
   const property = fc.property(text('a', 'b', '.', '*'), text('a', 'b', '.'), (pattern, name) => {
     const expected = new RegExp(`^${pattern.replaceAll('.', '\\.').replaceAll('*', '.*')}$`).test(name)
     assert.equal(nameMatcher(pattern)(name), expected)
     assert.equal(nameMatcher(`!${pattern}`)(name), !expected)
   })
-  fc.assert(property, { numRuns: 2000 })
+  await fc.assert(property, { numRuns: 2000 })
   assert.deepEqual(['a.1', 'a.t.1', 'a.t.keep', 'b'].filter(nameMatcher('a.*, !a.t.*,*.keep')), ['a.1', 'a.t.keep'])
 })
 

@@ -14,7 +14,7 @@ import { transactionRecord } from '../../src/transactions/records.ts'
 import { World } from './support.ts'
 import { fc } from '../support/fast-check.ts'
 
-const { array, asyncProperty, boolean, assert: check, constant, constantFrom, oneof, record } = fc
+const { array, boolean, assert: check, constant, constantFrom, oneof, property, record } = fc
 
 const EPOCH_MAX = 32_767
 const TIMEOUT_MS = 60_000
@@ -130,7 +130,7 @@ const action = oneof(
 test('a transactional id does what the rules of Apache Kafka say, whatever is asked in whatever order', async () => {
   const seen = new Set<string>()
   await check(
-    asyncProperty(array(action, { minLength: 10, maxLength: 40, size: 'max' }), boolean(), async (actions, isNearlyUsedUp) => {
+    property(array(action, { minLength: 10, maxLength: 40, size: 'max' }), boolean(), async (actions, isNearlyUsedUp) => {
       const world = new World()
       const epoch = isNearlyUsedUp ? EPOCH_MAX - 4 : 0
       let freshId = world.nextId

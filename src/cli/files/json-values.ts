@@ -104,7 +104,8 @@ class Splitter {
     this.#length = 0
     this.#count++
     if (!isUtf8(value)) throw invalid(`value ${this.#count} is not UTF-8`, 'Name the code page with --encoding, such as windows-1252.')
-    if (skipStrictValue(value, 0, value.length) !== value.length && messageOrUndefined(value.toString()) === undefined) throw invalid(`value ${this.#count} is not valid JSON`, LINES_HINT)
+    if (skipStrictValue(value, 0, value.length) !== value.length && messageOrUndefined(value.toString()) === undefined)
+      throw invalid(`value ${this.#count} is not valid JSON`, LINES_HINT)
     this.#hasOthers ||= this.#isInArray && value[0] !== OPEN_OBJECT
     this.values.push(value)
   }

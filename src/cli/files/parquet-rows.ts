@@ -88,8 +88,7 @@ function valuePrinter({ name, type }: Pick<Field<DataType>, 'name' | 'type'>, an
   if (DataType.isMap(type))
     return (value: [never, never][]) => `{${joined(value, ([key, item]) => `${asName(inner[0]!(key))}:${inner[1]!(item)}`)}}`
   if (DataType.isStruct(type) && annotation !== 'variant')
-    return (value: Map<string, never>) =>
-      `{${joined(fields, (field, at) => labels[at]! + inner[at]!(value.get(field.name)!))}}`
+    return (value: Map<string, never>) => `{${joined(fields, (field, at) => labels[at]! + inner[at]!(value.get(field.name)!))}}`
   throw invalid(`the column ${name} has the unsupported type ${annotation ?? type[Symbol.toStringTag]}`)
 }
 

@@ -68,7 +68,7 @@ function unsealed(sealed: Buffer, password: string): string {
     key[i]! ^= pad[i % SHA1_BYTES]!
   }
   if (!sha1(key).equals(data.subarray(-SHA1_BYTES))) throw new Error('the password is wrong')
-  return createPrivateKey({ key, format: 'der', type: 'pkcs8' }).export({ type: 'pkcs8', format: 'pem' }).toString()
+  return createPrivateKey({ key, format: 'der', type: 'pkcs8' }).export({ type: 'pkcs8', format: 'pem' })
 }
 
 /** The certificates of a PKCS #12 file, in PEM. Throws if it is damaged, or if the password is wrong. */

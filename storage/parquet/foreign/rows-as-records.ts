@@ -314,7 +314,16 @@ class MessageBatches {
     }
     const keyEnd = Math.max(0, keyLength)
     const before = builder.sizeSoFar
-    builder.appendRange(offset - batches.baseOffset, timestampMs, keyLength < 0 ? null : bytes, 0, keyEnd, valueLength < 0 ? null : bytes, keyEnd, end)
+    builder.appendRange(
+      offset - batches.baseOffset,
+      timestampMs,
+      keyLength < 0 ? null : bytes,
+      0,
+      keyEnd,
+      valueLength < 0 ? null : bytes,
+      keyEnd,
+      end,
+    )
     this.#room -= builder.sizeSoFar - before
     return true
   }

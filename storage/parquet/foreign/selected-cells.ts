@@ -132,7 +132,10 @@ function cellsAt(field: DeltaField, steps: readonly string[], type: DeltaType, v
 /** The values of a struct's field or of a map, and the index among them that a row has for `step`, or -1. Of equal keys the last counts. */
 function stepInto(data: Data, step: string): { readonly child: Data | undefined; readonly indexOf: (row: number) => number } {
   if (DataType.isStruct(data.type))
-    return { child: data.children[data.type.children.findIndex(({ name }) => name === step)], indexOf: row => (data.getValid(row) ? row : -1) }
+    return {
+      child: data.children[data.type.children.findIndex(({ name }) => name === step)],
+      indexOf: row => (data.getValid(row) ? row : -1),
+    }
   const [keys, child] = data.children[0]!.children
   const keyAt = cellReader(new Vector([keys!]))
   const offsets = data.valueOffsets as Int32Array

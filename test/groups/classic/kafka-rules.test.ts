@@ -72,9 +72,9 @@ const action = oneof(
   { weight: 6, arbitrary: constant({ kind: 'settle' as const }) },
 )
 
-test('a group does what the rules of Apache Kafka say, whatever happens in whatever order', () => {
+test('a group does what the rules of Apache Kafka say, whatever happens in whatever order', async () => {
   const seen = new Set<string>()
-  check(
+  await check(
     property(array(action, { minLength: 20, maxLength: 60, size: 'max' }), boolean(), (actions, firstIsStatic) => {
       const walk = new Walk(firstIsStatic)
       for (const each of actions) {

@@ -38,8 +38,8 @@ function flat(result: ReadonlyMap<string, Partitions>): Map<string, string> {
 }
 
 for (const [name, assign] of ASSIGNORS) {
-  test(`${name}: every partition of a subscribed topic has one owner, who subscribes to it`, () => {
-    fc.assert(
+  test(`${name}: every partition of a subscribed topic has one owner, who subscribes to it`, async () => {
+    await fc.assert(
       fc.property(subscriptions, counts, (wanted, sizes) => {
         const members = membersOf(wanted)
         const partitions = partitionsOf(members, sizes)
@@ -60,8 +60,8 @@ for (const [name, assign] of ASSIGNORS) {
   })
 }
 
-test('uniform: shares of equal members differ by one at most, and what fits into a share stays', () => {
-  fc.assert(
+test('uniform: shares of equal members differ by one at most, and what fits into a share stays', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 9 }), counts, (before, after, sizes) => {
       const all = ['t0', 't1', 't2', 't3']
       const partitions = new Map(all.map((topic, i) => [topic, sizes[i]!]))

@@ -42,8 +42,8 @@ function withOffsets(baseOffset: number, records: readonly (Omit<DecodedRecord, 
 }
 
 describe('round trip', () => {
-  it('keeps offsets, timestamps, nulls, empties and headers, with every codec', () => {
-    fc.assert(
+  it('keeps offsets, timestamps, nulls, empties and headers, with every codec', async () => {
+    await fc.assert(
       fc.property(batch, ({ codec, baseOffset, records }) => {
         const expected = withOffsets(baseOffset, records)
         const bytes = encodeBatch({ baseOffset, codec, records: expected })
@@ -60,10 +60,10 @@ describe('round trip', () => {
     )
   })
 
-  it('one builder makes many batches, and each is its own', () => {
+  it('one builder makes many batches, and each is its own', async () => {
     const builder = new BatchBuilder({ baseOffset: 0 })
     const made: { bytes: Uint8Array; expected: DecodedRecord[] }[] = []
-    fc.assert(
+    await fc.assert(
       fc.property(batch, ({ codec, baseOffset, records }) => {
         const expected = withOffsets(baseOffset, records)
         builder.reset({ baseOffset, codec })

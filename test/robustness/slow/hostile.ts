@@ -37,17 +37,18 @@ export const hostile: readonly Scenario[] = [
         await attack.prepare()
         const input = fc.tuple(validRequests(attack.vocabulary), mutations).map(([valid, changes]) => frameOf(valid, changes))
         const batches = fc.array(input, { minLength: 1, maxLength: AT_ONCE_MAX, size: 'max' })
-        const attacks = fc.asyncProperty(batches, async inputs => {
+        let harmful: Buffer[] = []
+        const attacks = fc.property(batches, async inputs => {
           sent += inputs.length
-          await attack.send(inputs, inputs.length % 2 === 0)
-        })
-        const result = await fc.check(attacks, { seed: seed + round, numRuns: batchesPerRound })
-        if (result.failed) {
-          const inputs = (result.counterexample?.[0] ?? []).map(each => each.toString('hex'))
-          throw new Error(`round ${round}; keep what did harm in test/hostile/cases, one file for each:\n${inputs.join('\n')}`, {
-            cause: result.errorInstance,
+          await attack.send(inputs, inputs.length % 2 === 0).catch((error: unknown) => {
+            harmful = inputs
+            throw error
           })
-        }
+        })
+        await fc.assert(attacks, { seed: seed + round, numRuns: batchesPerRound }).catch((cause: unknown) => {
+          const inputs = harmful.map(each => each.toString('hex'))
+          throw new Error(`round ${round}; keep what did harm in test/hostile/cases, one file for each:\n${inputs.join('\n')}`, { cause })
+        })
         await attack.cleanUp()
         last = await attack.settled()
         if (round === 0) first = last

@@ -15,8 +15,7 @@ function bundledUrl(url) {
   return /^(src|storage|protocol)\/.*\.ts$/.test(file) && process.env.TESTS_NEED_SOURCE === undefined ? `${folder}${file}.mjs` : null
 }
 
-// A test may start an older Node, which has no hooks.
-registerHooks?.({
+registerHooks({
   resolve(specifier, context, next) {
     const url = specifier.endsWith('.ts') ? bundledUrl(URL.parse(specifier, context.parentURL)?.href) : null
     return url === null ? next(specifier, context) : { url, format: 'module', shortCircuit: true }

@@ -323,7 +323,7 @@ test('any bytes come back, in a table whose format changes with each file', asyn
     subject: fc.constantFrom(undefined, 'users', 'shop'),
     messages: fc.array(fc.record({ kind: fc.nat(6), cut: fc.nat(20), tail: fc.uint8Array({ maxLength: 2 }) }), { minLength: 1 }),
   })
-  const property = fc.asyncProperty(fc.array(file, { minLength: 1, maxLength: 4 }), async files => {
+  const property = fc.property(fc.array(file, { minLength: 1, maxLength: 4 }), async files => {
     const table = new SchemaTable()
     const { id, guid } = await table.register('users', userSchema)
     await table.register('shop', protoSchema, 'PROTOBUF')

@@ -274,7 +274,7 @@ for (const medianMs of [200, 600])
   })
 
 /** Runs a scenario once for each seed, and returns the results. */
-async function withSeeds(count, body) {
+async function withSeeds(count, body): Promise<number[]> {
   const results = []
   for (let seed = 1; seed <= count; seed++) {
     const cluster = new Members(seed, true)

@@ -63,9 +63,9 @@ describe('actions', () => {
     for (const line of lines) assert.throws(() => parse(line), { name: 'DeltaError', kind: 'corrupt', message: /^test: / }, line)
   })
 
-  test('never crash the reader but with a DeltaError', () => {
+  test('never crash the reader but with a DeltaError', async () => {
     const kinds = fc.constantFrom('add', 'remove', 'txn', 'protocol', 'metaData', 'commitInfo', 'sidecar', 'x')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(kinds, fc.jsonValue())), actions => {
         try {
           parse(actions.map(([kind, value]) => JSON.stringify({ [kind]: value })).join('\n'))
@@ -77,8 +77,8 @@ describe('actions', () => {
     )
   })
 
-  test('have percent-encoded paths', () => {
-    fc.assert(fc.property(fc.string({ unit: 'grapheme' }), path => assert.equal(decodePath(encodePath(path)), path)))
+  test('have percent-encoded paths', async () => {
+    await fc.assert(fc.property(fc.string({ unit: 'grapheme' }), path => assert.equal(decodePath(encodePath(path)), path)))
     assert.equal(encodePath('partition=3/00000000000000000000-abc_-.parquet'), 'partition=3/00000000000000000000-abc_-.parquet')
     assert.equal(encodePath('a b/ü%.parquet'), 'a%20b/%C3%BC%25.parquet')
   })

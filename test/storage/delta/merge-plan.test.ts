@@ -85,9 +85,9 @@ describe('the plan of a merge', () => {
     assert.ok(amplification < 4, `each byte was written ${amplification} times`)
   })
 
-  test('rewrites each byte a bounded number of times, whatever the sizes are', () => {
+  test('rewrites each byte a bounded number of times, whatever the sizes are', async () => {
     const size = fc.oneof(fc.integer({ min: 500, max: 5_000 }), fc.integer({ min: 500, max: 40_000_000 }))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(size, { minLength: 300, maxLength: 1500 }), sizes => {
         const model = new Model()
         for (const [n, bytes] of sizes.entries()) {

@@ -137,7 +137,7 @@ test('shared files grow, and then become files of ever smaller blocks of partiti
   assert.deepEqual([planArrangement(own), planMerge(own, 7)?.files.length], [null, 40])
 })
 
-test('every look-up sees the slices of all live files, whatever was added, removed and looked up before', () => {
+test('every look-up sees the slices of all live files, whatever was added, removed and looked up before', async () => {
   const partitionOf = fc.nat(4)
   const slicesOf = fc
     .uniqueArray(fc.tuple(partitionOf, fc.nat(60), fc.integer({ min: 1, max: 20 })), { minLength: 1, selector: ([partition]) => partition })
@@ -151,7 +151,7 @@ test('every look-up sees the slices of all live files, whatever was added, remov
   )
   const shown = (found: Iterable<TableFile>): string[] =>
     Array.from(found, file => `${file.path} ${file.partition} ${file.first}-${file.last}`)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), steps => {
       const snapshot = snapshotOf([])
       const live: { add: AddFile; slices: readonly FileSlice[] }[] = []

@@ -30,9 +30,9 @@ const withStats = (partition: string | null, stats: string | undefined, path: st
 })
 
 describe('the index by offset', () => {
-  test('answers as a plain list does, whatever ranges overlap', () => {
+  test('answers as a plain list does, whatever ranges overlap', async () => {
     const entry = fc.record({ first: fc.integer({ min: 0, max: 400 }), length: fc.integer({ min: 0, max: 60 }), remove: fc.boolean() })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(entry, { maxLength: 700 }), fc.integer({ min: -1, max: 470 }), (entries, offset) => {
         const index = new OffsetIndex<{ key: string; first: number; last: number }>()
         let plain: { key: string; first: number; last: number }[] = []

@@ -55,12 +55,12 @@ test('topics whose names differ only in case have folders that differ in more', 
   assert.deepEqual(locationsOf(['Orders', 'orders']), ['topics/Orders', `topics/orders.${'X'.repeat(21)}1`])
 })
 
-test('whatever the names, every folder is one that every file system takes and no other topic has', () => {
+test('whatever the names, every folder is one that every file system takes and no other topic has', async () => {
   const character = fc.constantFrom('a', 'A', 'b', 'B', '0', '1', '.', '_', '-')
   const short = fc.string({ unit: character, minLength: 1, maxLength: 3 })
   const long = fc.string({ unit: character, minLength: 230, maxLength: 249 })
   const name = fc.oneof(short, long, fc.constantFrom('_delta_log', '.tmp', '...')).filter(text => topicNameProblem(text) === null)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(name, { maxLength: 30 }), names => {
       const locations = locationsOf(names)
       assert.equal(new Set(locations.map(location => location.toLowerCase())).size, locations.length)

@@ -51,8 +51,8 @@ test('a plan deletes what is below the bound and not needed, and what is beyond 
   assert.deepEqual(planCollection([3, 4, 5, 6], { belowSeq: 4, isNeeded: nothing }, 5), { deleted: [3, 6], held: [4] })
 })
 
-test('no plan deletes a fence or anything that is needed (P5)', () => {
-  fc.assert(
+test('no plan deletes a fence or anything that is needed (P5)', async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.nat(50)), fc.nat(50), fc.nat(50), fc.uniqueArray(fc.nat(50)), (seqs, belowSeq, fenceSeq, needed) => {
       const { deleted, held } = planCollection(seqs, { belowSeq, isNeeded: seq => needed.includes(seq) }, fenceSeq)
       assert(!deleted.includes(fenceSeq))

@@ -198,7 +198,7 @@ test('batches are not copied', () => {
   assert.equal(encodeSegment(segment).chunks[1], segment.entries[0]!.bytes)
 })
 
-test('any content survives', () => {
+test('any content survives', async () => {
   const uuid = fc.uint8Array({ minLength: 16, maxLength: 16 }).map(bytes => Buffer.from(bytes).toString('base64url'))
   const int64 = fc.integer({ min: -1, max: Number.MAX_SAFE_INTEGER })
   const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
@@ -225,7 +225,7 @@ test('any content survives', () => {
     payload: fc.uint8Array({ maxLength: 9 }),
     before: fc.nat(8),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(row, { minLength: 1, maxLength: 8 }), fc.array(control, { maxLength: 4 }), uuid, (rows, controls, id) => {
       const segment: SegmentContent = {
         lane,
@@ -302,9 +302,9 @@ test('a checksum that is right does not excuse an impossible index', () => {
   for (const [what, write] of Object.entries(wrong)) assert.throws(change(write), SegmentCorruptError, what)
 })
 
-test('random bytes are corrupt and nothing worse', () => {
+test('random bytes are corrupt and nothing worse', async () => {
   const start = bytesOf(content()).subarray(0, 12)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), tail => {
       assert.throws(() => readSegmentIndex(Buffer.concat([start, tail])), SegmentCorruptError)
       assert.throws(() => readSegmentIndex(tail), SegmentCorruptError)

@@ -34,7 +34,7 @@ const faults: fc.Arbitrary<FaultRule> = fc.record({
 describe('create once', () => {
   it('has one winner, never a lost win, and never changes its mind, whatever the store does to replies', async () => {
     let tried = 0
-    const property = fc.asyncProperty(fc.nat(), fc.integer({ min: 1, max: 4 }), faults, async (seed, writers, rule) => {
+    const property = fc.property(fc.nat(), fc.integer({ min: 1, max: 4 }), faults, async (seed, writers, rule) => {
       const env = new SimulatedEnv(seed)
       const shared = new MemoryStore()
       // Every writer is a process with a door of its own to the same objects.

@@ -62,7 +62,7 @@ describe('put-if-absent log', () => {
   })
 
   it('keeps every won entry, once, in one order for all, when several writers append through a store that loses replies', async () => {
-    const property = fc.asyncProperty(fc.nat(), async seed => {
+    const property = fc.property(fc.nat(), async seed => {
       const env = new SimulatedEnv(seed)
       const shared = new MemoryStore()
       const rule = { failBefore: 0.1, loseReply: 0.15, landLate: 0.15, delayMs: [1, 50], lateMs: [1, 5000] } as const

@@ -146,7 +146,7 @@ test('a damaged index is computed again', async () => {
       return index === null || Number.isFinite(keptBytesOf(index) + index.next + index.fromMs)
     },
   )
-  fc.assert(holds, { numRuns: 1000 })
+  await fc.assert(holds, { numRuns: 1000 })
   await topic.store.put(windowIndexKey(location), [Buffer.from(text.slice(0, 50))])
   const young = await topic.produce(2 * HOUR)
   assert.deepEqual(await topic.statesOf(old, young), ['kept', 'kept'])

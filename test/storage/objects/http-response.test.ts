@@ -23,7 +23,7 @@ function read(text: string, sizes: readonly number[] = [16_384], reader = new Re
   return reader
 }
 
-test('a response reads the same in every split and with every kind of end', () => {
+test('a response reads the same in every split and with every kind of end', async () => {
   const piece = fc.oneof(
     fc.constantFrom('\r\n', '\r\n\r\n', '0\r\n\r\n', OK),
     fc.string({ unit: 'binary-ascii', minLength: 1 }),
@@ -37,7 +37,7 @@ test('a response reads the same in every split and with every kind of end', () =
     trailer: fc.constantFrom('', 'x-sum: 1\r\n'),
     sizes: fc.array(fc.oneof(fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 20_000 })), { minLength: 1 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(response, ({ parts, end, interim, padding, trailer, sizes }) => {
       const pieces = parts.map(part => (typeof part === 'string' ? part : 'ÿ\0é'.repeat(part)))
       const body = pieces.join('')

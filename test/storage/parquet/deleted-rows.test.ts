@@ -38,10 +38,10 @@ test('what the tests write for other programs reads as it should', () => {
   assert.deepEqual(deletedOf(deletionVectorOf([0, 5, 70_000]), 70_001), [0, 5, 70_000])
 })
 
-test('damaged vectors are a ParquetFormatError or rows of the file', () => {
+test('damaged vectors are a ParquetFormatError or rows of the file', async () => {
   const vector = golden('eNq7eNkyhZEBAawNmBjYGRjE/zAy/P/PxPDek5HhBTOIxwDkg8j3ngASvAw6')
   assert.throws(() => new DeletedRows(vector, 1000), ParquetFormatError, 'rows that the file does not have')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(vector.length - 1), fc.nat(255)), { minLength: 1, maxLength: 4 }), changes => {
       const damaged = Uint8Array.from(vector)
       for (const [at, byte] of changes) damaged[at] = byte

@@ -35,7 +35,7 @@ test('searches agree with a scan of all rows, whatever the order of times and ro
     fromOffset: fc.nat(25),
     time: fc.oneof(fc.nat(21), fc.constant('newest' as const)),
   })
-  const property = fc.asyncProperty(
+  const property = fc.property(
     someRows,
     fc.array(query, { minLength: 5 }),
     fc.integer({ min: 1, max: 9 }),

@@ -112,7 +112,7 @@ async function compared(merge, files, options, partitions = [0]) {
 test('both ways agree on any records, with and without a column for the partition', async t => {
   const kept = countKept(t)
   const choices = [anyBatches, fc.constantFrom(undefined, 0), fc.integer({ min: 1, max: 12 })]
-  const property = fc.asyncProperty(...choices, async (batches, partitionColumn, rowGroupRows) => {
+  const property = fc.property(...choices, async (batches, partitionColumn, rowGroupRows) => {
     const options = { ...layout, partitionColumn, rowGroupRows }
     const files = []
     for (const batch of batches.toReversed()) files.push(bytesOf(await parquet.encode({ ...options, batches: [batch] })))

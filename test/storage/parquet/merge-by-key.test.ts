@@ -120,8 +120,8 @@ describe('merging by key', () => {
     assert.equal(new Set(keys.map(hashOf)).size, keys.length)
   })
 
-  test('any keys: the map says what a map of the language says', () => {
-    fc.assert(
+  test('any keys: the map says what a map of the language says', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.uint8Array({ maxLength: 3 }), fc.nat())), entries => {
         const map = KeyOffsets.create(entries.length, 1 << 20, new SimEnv(1))
         const model = new Map<string, number>()

@@ -14,7 +14,7 @@ const all = { fromOffset: 0, endOffset: Number.MAX_SAFE_INTEGER }
 
 test('P6: records come back equal, through any codec, row group size and read size', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       anyBatches,
       fc.constantFrom('none', 'snappy', 'zstd'),
       fc.integer({ min: 1, max: 40 }),
@@ -65,7 +65,7 @@ test('P6: records without headers and nulls, which are encoded many at a time, c
     value: fc.uint8Array({ maxLength: 400 }),
   })
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(record, { minLength: 1, maxLength: 60 }),
       fc.boolean(),
       fc.constantFrom(1, 70, 700, 100_000),

@@ -220,7 +220,11 @@ test('the keys of a map are strings, and its null values stay', () => {
   const entries = new Struct<{ key: Int32; value: Utf8 }>([new Field('key', new Int32()), new Field('value', new Utf8(), true)])
   const map = new Map<number, string | null>().set(1, 'a').set(2, null)
   const maps = vectorFromArray([map, null, new Map()], new Map_(new Field('entries', entries)))
-  assert.deepEqual(printed(maps, { kind: 'map', key: primitive('integer'), value: primitive('string') }), ['{"1":"a","2":null}', null, '{}'])
+  assert.deepEqual(printed(maps, { kind: 'map', key: primitive('integer'), value: primitive('string') }), [
+    '{"1":"a","2":null}',
+    null,
+    '{}',
+  ])
 })
 
 test('a cell that is printed from its bytes has the text of its value', () => {

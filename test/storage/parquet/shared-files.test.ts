@@ -46,8 +46,8 @@ const anySlice = fc
     timestamps: timestamps === null ? null : { minMs: timestamps.minMs, maxMs: timestamps.minMs + timestamps.span },
   }))
 
-test('the text of slices says what they are, and a damaged one nothing or something harmless', () => {
-  fc.assert(
+test('the text of slices says what they are, and a damaged one nothing or something harmless', async () => {
+  await fc.assert(
     fc.property(fc.array(anySlice, { minLength: 1, maxLength: 20 }), fc.nat(), (drawn, cut) => {
       let partition = -1
       const slices: FileSlice[] = drawn.map(({ step, ...slice }) => ({ ...slice, partition: (partition += step) }))
@@ -62,7 +62,7 @@ test('the text of slices says what they are, and a damaged one nothing or someth
 
 test('each partition of a shared file reads as it was written, whatever the row groups are', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(anyBatches, { minLength: 1, maxLength: 4 }), fc.integer({ min: 1, max: 30 }), async (lists, rowGroupRows) => {
+    fc.property(fc.array(anyBatches, { minLength: 1, maxLength: 4 }), fc.integer({ min: 1, max: 30 }), async (lists, rowGroupRows) => {
       const partitions: Partitions = new Map(lists.map((batches, i) => [i * 3, batches]))
       const file = await encode(partitions, { rowGroupRows })
       assert.deepEqual(
@@ -209,7 +209,7 @@ test('short slices are merged by offset, whether their files follow each other, 
   const lists = fc.array(anyBatches, { minLength: 2, maxLength: 4 })
   const parts = fc.array(fc.subarray([0, 1, 2], { minLength: 1 }), { minLength: 1, maxLength: 3 })
   await fc.assert(
-    fc.asyncProperty(lists, parts, fc.nat(), fc.boolean(), async (all, picks, cut, droppedOnly) => {
+    fc.property(lists, parts, fc.nat(), fc.boolean(), async (all, picks, cut, droppedOnly) => {
       const picked = (batches: readonly Uint8Array[], pick: readonly number[]) => batches.filter((_, i) => pick.includes(i % 3))
       const encoded = await Promise.all(picks.map(pick => encode(new Map(all.map((batches, i) => [i, picked(batches, pick)])))))
       const files = encoded.filter(({ rows }) => rows > 0).map(bytesOf)

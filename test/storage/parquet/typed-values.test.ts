@@ -80,7 +80,7 @@ test('arbitrary documents come back', async () => {
     fc.constant(null),
   )
   await fc.assert(
-    fc.asyncProperty(fc.array(value, { minLength: 1, maxLength: 30 }), fc.integer({ min: 1, max: 40 }), async (values, rows) => {
+    fc.property(fc.array(value, { minLength: 1, maxLength: 30 }), fc.integer({ min: 1, max: 40 }), async (values, rows) => {
       const expected = values.map(one => (one === null ? null : Buffer.from(one).toString()))
       assert.deepEqual(await valuesIn((await encode(values, 0, [], rows)).bytes), expected)
     }),

@@ -3,9 +3,9 @@ import { test } from 'node:test'
 import { UnflushedSince } from '../../../storage/partition/unflushed-since.ts'
 import { fc } from '../../support/fast-check.ts'
 
-test('the time of the oldest unflushed batch is never too late, and too early by a small part of the backlog at most', () => {
+test('the time of the oldest unflushed batch is never too late, and too early by a small part of the backlog at most', async () => {
   const step = fc.record({ batches: fc.nat(200), gapMs: fc.nat(3000), flushed: fc.nat(200) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), steps => {
       const since = new UnflushedSince()
       /** By offset. */

@@ -145,7 +145,7 @@ function avroOf(name: string, type: string) {
   return avroLayout(record('R', { v: ['null', { ...base, 'connect.name': name, 'connect.parameters': { scale: '2' } }] })).declared!
 }
 
-test('the types of Kafka Connect and Debezium have the same columns in JSON and in Avro, and their bytes come back', () => {
+test('the types of Kafka Connect and Debezium have the same columns in JSON and in Avro, and their bytes come back', async () => {
   for (const [name, type, samples] of connectTypes) {
     const layout = avroOf(name, type)
     const schema = struct({ v: { type, name, parameters: { scale: '2' } } })
@@ -158,7 +158,7 @@ test('the types of Kafka Connect and Debezium have the same columns in JSON and 
       }
       assert.deepEqual(documents.types(), rows.types())
     })
-    fc.assert(property, fuzz)
+    await fc.assert(property, fuzz)
   }
 })
 
@@ -304,7 +304,7 @@ test('a Value or Struct of Protobuf beyond the limit on items is stored as bytes
   assert.equal(rows.add(wellKnown, field(1, field(3, Buffer.alloc(6_000_000, 1)))), 'limit')
 })
 
-test('a Value of Protobuf is its JSON text, and damaged bytes do no harm', () => {
+test('a Value of Protobuf is its JSON text, and damaged bytes do no harm', async () => {
   const property = fc.property(fc.jsonValue({ maxDepth: 3 }), fc.nat(), fc.nat(255), (value, at, byte) => {
     const json = JSON.parse(JSON.stringify(value).replaceAll('"__proto__"', '"p"')) as null
     const rows = new Rows()
@@ -313,7 +313,7 @@ test('a Value of Protobuf is its JSON text, and damaged bytes do no harm', () =>
     assert.equal(rows.row()['any'], JSON.stringify(json))
     rows.add(wellKnown, message.with(at % message.length, byte))
   })
-  fc.assert(property, { ...fuzz, numRuns: fuzz.numRuns * 5 })
+  await fc.assert(property, { ...fuzz, numRuns: fuzz.numRuns * 5 })
 })
 
 test('the payload of an envelope has the columns of its schema, also where it is null', () => {

@@ -87,8 +87,8 @@ const nested = fc.dictionary(
 
 describe('documents in typed columns', () => {
   for (const [name, encode] of Object.entries(encoders)) {
-    it(`${name}: what fits comes back byte for byte`, () => {
-      fc.assert(
+    it(`${name}: what fits comes back byte for byte`, async () => {
+      await fc.assert(
         fc.property(fc.array(nested, { minLength: 1, maxLength: 8 }), values => {
           const documents = values.map(encode)
           const { printed } = take(documents)
@@ -98,7 +98,7 @@ describe('documents in typed columns', () => {
       )
     })
 
-    it(`${name}: documents of one shape fit`, () => {
+    it(`${name}: documents of one shape fit`, async () => {
       const shape = fc.record({
         id: fc.integer(),
         name: text,
@@ -107,7 +107,7 @@ describe('documents in typed columns', () => {
         at: fc.record({ city: text, zip: fc.option(text) }),
         tags: fc.array(text),
       })
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(shape, { minLength: 1, maxLength: 8 }), values => {
           const documents = values.map(encode)
           assert.deepEqual(take(documents).printed, documents.map(latin))
@@ -117,7 +117,7 @@ describe('documents in typed columns', () => {
     })
   }
 
-  it('any bytes come back or are refused', () => {
+  it('any bytes come back or are refused', async () => {
     const pieces = fc.array(
       fc.oneof(
         fc.constantFrom(
@@ -159,7 +159,7 @@ describe('documents in typed columns', () => {
       ),
       { maxLength: 12 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pieces, { minLength: 1, maxLength: 10 }), all => {
         const documents = all.map(parts => parts.join(''))
         const { printed } = take(documents)
@@ -173,7 +173,7 @@ describe('documents in typed columns', () => {
     )
   })
 
-  it('every number comes back in a BIGINT or a DOUBLE', () => {
+  it('every number comes back in a BIGINT or a DOUBLE', async () => {
     const spelled = fc.oneof(
       fc.double({ noNaN: true, noDefaultInfinity: true }).map(value => (Object.is(value, -0) ? '0' : String(value))),
       fc.double({ noNaN: true, noDefaultInfinity: true }).map(floatText),
@@ -182,7 +182,7 @@ describe('documents in typed columns', () => {
         .tuple(fc.integer({ min: -99999, max: 99999 }), fc.integer({ min: 1, max: 9999 }))
         .map(([a, b]) => `${a}.${String(b).padStart(4, '0').replace(/0+$/, '')}`),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(spelled, number => {
         const document = `{"n":${number}}`
         assert.deepEqual(take([document]).printed, [document])

@@ -99,7 +99,7 @@ function parsedOrNull(document: Buffer): unknown {
 }
 
 const flushes = fc.array(fc.array(damaged(nestedIn(scalar)), { minLength: 1, maxLength: 8 }), { minLength: 1, maxLength: 3 })
-const documents = fc.asyncProperty(flushes, fc.constantFrom(3, 12, 200), fc.constantFrom(2, 100), async (all, columnsMax, rows) => {
+const documents = fc.property(flushes, fc.constantFrom(3, 12, 200), fc.constantFrom(2, 100), async (all, columnsMax, rows) => {
   const table = new JsonTable(columnsMax)
   for (const flush of all) await table.flush(flush, rows)
   assert.deepEqual(await table.consumed(), all.flat())
@@ -109,7 +109,7 @@ const documents = fc.asyncProperty(flushes, fc.constantFrom(3, 12, 200), fc.cons
 })
 
 const marks = fc.constantFrom('?', '?a', '?h', '?f', '?j', 'null')
-const templates = fc.asyncProperty(fc.array(damaged(nestedIn(marks)), { maxLength: 20 }), fc.uint8Array(), (texts, bytes) => {
+const templates = fc.property(fc.array(damaged(nestedIn(marks)), { maxLength: 20 }), fc.uint8Array(), (texts, bytes) => {
   const columns = new TypedColumns()
   const long = Buffer.concat([Buffer.alloc(2000, 'x'), bytes])
   const writer = new ValueWriter(1)

@@ -74,7 +74,7 @@ test('documents of any encoder are printed from their columns', async () => {
 })
 
 test('fields in many orders need no second copy', async () => {
-  const orders = fc.sample(fc.shuffledSubarray('a b c d e f g h'.split(' '), { minLength: 8 }), { numRuns: 50 })
+  const orders = await fc.sample(fc.shuffledSubarray('a b c d e f g h'.split(' '), { minLength: 8 }), { numRuns: 50 })
   const documents = Array.from({ length: 3000 }, (_, n) => `{${orders[n % 50]!.map(name => `"${name}":${n}`).join()}}`)
   assert.equal((await tableOf('', [documents])).asBytes, 0)
 })
@@ -238,7 +238,7 @@ test('arbitrary and damaged documents come back', async () => {
   const flushes = fc.array(fc.array(fc.oneof(text, text, damaged), { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 3 })
   const hints = fc.constantFrom('', '**.m:map', '**.a:epoch-nanos,**.b:decimal(12,1)', '**.a:map,**.b:text,**.A:bigint')
   await fc.assert(
-    fc.asyncProperty(hints, flushes, fc.constantFrom(2, 100), fc.constantFrom(3, 200), async (hint, documents, groupRows, columnsMax) => {
+    fc.property(hints, flushes, fc.constantFrom(2, 100), fc.constantFrom(3, 200), async (hint, documents, groupRows, columnsMax) => {
       await tableOf(hint, documents, new JsonTable(columnsMax), groupRows)
     }),
     fuzz,
@@ -254,7 +254,7 @@ test('documents with optional fields of fixed types are all in their columns', a
   // A column needs a value. Later flushes may add fields, and `n` has a column at each place from the start.
   const first = (depth: number): object => ({ n: 1, ll: [[1]], ...(depth > 0 && { o: first(depth - 1), l: [first(depth - 1)] }) })
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.array(objects(2), { minLength: 1, maxLength: 6 }), { maxLength: 3 }), async later => {
+    fc.property(fc.array(fc.array(objects(2), { minLength: 1, maxLength: 6 }), { maxLength: 3 }), async later => {
       const flushes = [[first(2)], ...later].map(documents => documents.map(document => JSON.stringify(document)))
       const { rows, asBytes } = await tableOf('', flushes, new JsonTable(), 4)
       assert.deepEqual(rows, withoutNulls(flushes.flat().map(document => JSON.parse(document) as unknown)))
@@ -279,7 +279,7 @@ test('templates of other programs are refused, or print within bounds', async ()
       fc.record({ keys: names, values: tie('form') }),
     ),
   }))
-  fc.assert(
+  await fc.assert(
     fc.property(form, root => {
       const out = new PrintedBytes(16)
       formPrinter(Buffer.from(`jsonform ${JSON.stringify({ root })}`), leaves)?.print(out, 0)

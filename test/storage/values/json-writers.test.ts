@@ -52,12 +52,12 @@ test('a stored string that reads NaN keeps its quotes in a column of strings and
   }
 })
 
-test('the parsers of bytes and of strings accept the same messages', () => {
+test('the parsers of bytes and of strings accept the same messages', async () => {
   assert.deepEqual(parseMessage(String.raw`{"NaN":[NaN,-Infinity,"\"NaN\\",Infinity,2]}`), { NaN: [NaN, -Infinity, '"NaN\\', Infinity, 2] })
   const unit = fc.constantFrom('NaN', 'Infinity', '-', '1', '.', 'e', ',', ',', '"', '[', ']', '{"a":', '{', ':', '}', ' ')
   const agree = (inner: string) => {
     const bytes = Buffer.from(`[${inner}]`)
     return (skipValue(bytes, 0, bytes.length, foundNumber(), 0) === bytes.length) === (messageOrUndefined(String(bytes)) !== undefined)
   }
-  fc.assert(fc.property(fc.string({ unit, maxLength: 5 }), agree), { numRuns: 2000 })
+  await fc.assert(fc.property(fc.string({ unit, maxLength: 5 }), agree), { numRuns: 2000 })
 })

@@ -26,7 +26,7 @@ function commit(table: JsonTable, schema: ValueSchema): void {
 
 test('rows with different parts of the columns are flushed and merged', async () => {
   await fc.assert(
-    fc.asyncProperty(histories, async history => assert.deepEqual((await tableOf(history)).files.flatMap(rowsIn), rowsOf(history))),
+    fc.property(histories, async history => assert.deepEqual((await tableOf(history)).files.flatMap(rowsIn), rowsOf(history))),
     { numRuns: Number(process.env['FUZZ_RUNS'] ?? 40), endOnFailure: true },
   )
 })
@@ -104,10 +104,10 @@ test('columns that a layout names do not become DOUBLE', () => {
   assert.throws(() => to.copyRow(0, from, 0), /keep their types/)
 })
 
-test('decimals are read from and written as bytes, within their precision', () => {
+test('decimals are read from and written as bytes, within their precision', async () => {
   const leaf = new LeafColumn('decimal(38,0)', ['d'])
   const numbers = fc.integer({ min: 1, max: 140 }).chain(bits => fc.bigInt(-(1n << BigInt(bits)), 1n << BigInt(bits)))
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, fc.nat(3), (number, padding) => {
       let length = 1
       while (BigInt.asIntN(length * 8, number) !== number) length++

@@ -41,9 +41,9 @@ test('a column is not constant just because its bytes repeat themselves', () => 
   assert.deepEqual(entriesOf([2, 4, 5, 8, 10, 12, 14, 16, 18, 20, 22, 24]), [0, 2, 3])
 })
 
-test('a dictionary tells strings apart that differ in one byte or in their length', () => {
+test('a dictionary tells strings apart that differ in one byte or in their length', async () => {
   const variants = fc.tuple(fc.nat(24), fc.nat(24)).map(([length, at]) => Buffer.from(Array.from({ length }, (_, i) => Number(i === at))))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(variants, { minLength: 1, maxLength: 40, size: 'max' }), some => {
       const values = [...some, ...some, ...some, ...some]
       let end = 0

@@ -20,8 +20,8 @@ import { fc } from '../../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 
-test('integers of every distance are written and read back as differences', () => {
-  fc.assert(
+test('integers of every distance are written and read back as differences', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.bigInt(0n, 1000n)), { maxLength: 400 }), values => {
       const words = new Int32Array(new BigInt64Array(values).buffer)
       const page = new PageBuffer()
@@ -31,7 +31,7 @@ test('integers of every distance are written and read back as differences', () =
       assert.deepEqual(read, words)
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer(), { maxLength: 400 }), values => {
       const page = new PageBuffer()
       page.deltas(Int32Array.from(values), 0, values.length, false)
@@ -42,8 +42,8 @@ test('integers of every distance are written and read back as differences', () =
   )
 })
 
-test('levels are written and read back', () => {
-  fc.assert(
+test('levels are written and read back', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 7 }), { minLength: 1, maxLength: 200 }), values => {
       const page = new PageBuffer()
       page.levels(Uint8Array.from(values), 3)
@@ -64,7 +64,7 @@ const record = fc.record({
 
 test('the library and the reader of pages see the same rows in files of either writer', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(record, { minLength: 1, maxLength: 60 }),
       fc.constantFrom('zstd', 'none', 'snappy'),
       fc.constantFrom(null, 'none', 'snappy', 'gzip', 'zstd'),
@@ -113,7 +113,7 @@ test('damaged pages are a ParquetFormatError or rows', async () => {
   const file = joinBody(encoded.parquet!)
   const footer = footerOf(file)
   const [group] = footer.rowGroups
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...topicColumns),
       fc.array(fc.tuple(fc.nat(group!.end - 1), fc.nat(255)), { minLength: 1, maxLength: 8 }),

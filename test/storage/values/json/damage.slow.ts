@@ -46,7 +46,7 @@ test('a damaged page gives messages, or an error of the format', async () => {
   const outcomeOf = (file, from) =>
     valuesIn(file, from).catch(error => (assert.equal(error.name, 'ParquetFormatError', error.stack), 'refused'))
   const outcomes = new Set()
-  const property = fc.asyncProperty(indexes, fc.nat(), damages, fc.constantFrom(0, 70), async (index, page, bytes, from) => {
+  const property = fc.property(indexes, fc.nat(), damages, fc.constantFrom(0, 70), async (index, page, bytes, from) => {
     const file = Buffer.from(files[index])
     const { start, length } = bodies[index][page % bodies[index].length]
     for (const [at, byte] of bytes) file[start + (at % length)] = byte
@@ -58,7 +58,7 @@ test('a damaged page gives messages, or an error of the format', async () => {
   assert.equal(outcomes.size, 2)
 })
 
-test('a damaged template prints its rows, or is invalid', () => {
+test('a damaged template prints its rows, or is invalid', async () => {
   const typed = files.map(file => {
     const footer = footerOf(file)
     return readTypedRows(footer, footer.rowGroups[0], typedSchemaOf(footer).leaves, ({ start, end }) => file.subarray(start, end), false)
@@ -113,6 +113,6 @@ test('a damaged template prints its rows, or is invalid', () => {
     const texts = printedRows({ ...typed[index], templates: typed[index].templates.map(template => edited(template, edits)) }, 12)
     printed += texts.filter(text => text !== null).length
   })
-  fc.assert(property, { ...fuzz, numRuns: 10 * fuzz.numRuns })
+  await fc.assert(property, { ...fuzz, numRuns: 10 * fuzz.numRuns })
   assert.ok(printed > fuzz.numRuns)
 })

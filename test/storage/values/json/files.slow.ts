@@ -69,17 +69,11 @@ test('documents of any form, of which some are damaged, change their types or co
   const streams = fc.array(stream, { minLength: 1, maxLength: 2 })
   let printed = 0
   const files = fc.record({ rowGroupRows: fc.constantFrom(100, 100_000), compression: fc.constantFrom('zstd', 'snappy', 'none') })
-  const property = fc.asyncProperty(
-    streams,
-    fc.array(damage),
-    fc.constantFrom({}, ...formats),
-    files,
-    async (all, damages, format, file) => {
-      const documents = damaged(repeated(all.flat()), damages)
-      const { valuesAsBytes } = await assertComeBack(documents, { ...format, ...file })
-      printed += documents.length - valuesAsBytes
-    },
-  )
+  const property = fc.property(streams, fc.array(damage), fc.constantFrom({}, ...formats), files, async (all, damages, format, file) => {
+    const documents = damaged(repeated(all.flat()), damages)
+    const { valuesAsBytes } = await assertComeBack(documents, { ...format, ...file })
+    printed += documents.length - valuesAsBytes
+  })
   await fc.assert(property, fuzz)
   assert.ok(printed > 10 * fuzz.numRuns, String(printed))
 })
@@ -105,7 +99,7 @@ test('documents with repeated fields get the columns that they get after JSON.pa
     ])
   }
   const configs = fc.constantFrom({ jsonHints: parseHints('**.map:map') }, { format: 'json', jsonHints: [] })
-  const property = fc.asyncProperty(fc.array(objects(2), { minLength: 1, maxLength: 6 }), configs, async (some, config) => {
+  const property = fc.property(fc.array(objects(2), { minLength: 1, maxLength: 6 }), configs, async (some, config) => {
     const documents = repeated(some)
     await assertComeBack(documents, config)
     const rowsOf = async all => rowsIn((await fileOf(all, config)).file).map(row => JSON.stringify(row, sortedMaps))
@@ -140,5 +134,5 @@ for (const [name, messagesOf] of Object.entries(realJson))
   test(`real JSON: ${name}`, async () => {
     const messages = messagesOf()
     await assertComeBack(messages, formats[1])
-    await assertComeBack([...messages, ...damaged(messages, fc.sample(damage, { ...fuzz, numRuns: 40 }))], {})
+    await assertComeBack([...messages, ...damaged(messages, await fc.sample(damage, { ...fuzz, numRuns: 40 }))], {})
   })

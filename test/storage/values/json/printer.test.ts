@@ -28,7 +28,7 @@ function printed(type, spelling, values, key = '"v":') {
   return texts.map(text => text.toString().slice(1 + key.length, -1))
 }
 
-test('whole numbers of each length have their digits', () => {
+test('whole numbers of each length have their digits', async () => {
   const check = values => {
     for (const spelling of ['plain', '?']) assert.deepEqual(printed('long', spelling, values), values.map(String))
     const small = values.map(value => Number(BigInt.asIntN(32, value)))
@@ -36,15 +36,15 @@ test('whole numbers of each length have their digits', () => {
   }
   const borders = [...Array.from({ length: 19 }, (_, n) => 10n ** BigInt(n)), 2n ** 31n, 2n ** 32n, 2n ** 53n, 90_071_992n * 10n ** 8n]
   check([...borders.flatMap(border => [border - 1n, border, border + 1n]).flatMap(value => [value, -value]), 2n ** 63n - 1n, -(2n ** 63n)])
-  fc.assert(
+  await fc.assert(
     fc.property(many(fc.integer({ min: 1, max: 63 }).chain(bits => fc.bigInt(-(2n ** BigInt(bits)), 2n ** BigInt(bits) - 1n))), check),
     fuzz,
   )
 })
 
-test('a double has the digits that JavaScript finds, in each spelling', () => {
+test('a double has the digits that JavaScript finds, in each spelling', async () => {
   const fixed = (value, places) => (Number(value.toFixed(places)) === value ? value.toFixed(places) : String(value))
-  fc.assert(
+  await fc.assert(
     fc.property(many(doubles), fc.nat(17), (all, places) => {
       const spellings = { plain: String, '?': String, float: floatText, '?f': floatText, java: javaText, [places]: fixed }
       const values = [...all.filter(Number.isFinite), 0, -0]
@@ -61,9 +61,9 @@ test('a double has the digits that JavaScript finds, in each spelling', () => {
   )
 })
 
-test('times have the digits of toISOString, with each number of places', () => {
+test('times have the digits of toISOString, with each number of places', async () => {
   const micros = many(fc.bigInt(-62_135_596_800_000_000n, 253_402_300_799_999_999n))
-  fc.assert(
+  await fc.assert(
     fc.property(micros, fc.nat(9), fc.constantFrom('', '"'), (values, places, quote) => {
       const expected = values.map(value => {
         const rest = ((value % 1_000_000n) + 1_000_000n) % 1_000_000n
@@ -76,11 +76,11 @@ test('times have the digits of toISOString, with each number of places', () => {
   )
 })
 
-test('a count since 1970 is rounded down to its unit, whatever its size', () => {
+test('a count since 1970 is rounded down to its unit, whatever its size', async () => {
   const round = fc.tuple(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.nat(12), fc.nat(9))
   const micros = many(round.map(([value, digits, zeros]) => (value / 10n ** BigInt(digits + zeros)) * 10n ** BigInt(zeros)))
   const floor = (value, unit) => (value - (((value % unit) + unit) % unit)) / unit
-  fc.assert(
+  await fc.assert(
     fc.property(micros, times => {
       for (const [name, nanos] of Object.entries({ seconds: 10n ** 9n, millis: 10n ** 6n, micros: 1000n, nanos: 1n }))
         assert.deepEqual(

@@ -75,9 +75,9 @@ test('times with an offset, behind each other one', () => {
   assert.ok(taken > 4000)
 })
 
-test('objects and lists whose fields come and go', () => {
+test('objects and lists whose fields come and go', async () => {
   const documents = fc.constantFrom('', ' ').chain(space => fc.array(objects(1, space), { minLength: 2, maxLength: 8 }))
-  fc.assert(
+  await fc.assert(
     fc.property(documents, all => void check(all.flatMap((one, at) => [one, one, ...all.slice(0, at + 2)]))),
     fuzz,
   )
@@ -128,7 +128,7 @@ test('a field that comes twice, at each depth', () => {
   assert.equal(check([usual, ...repeats, ...repeats, usual]), 2)
 })
 
-test('times and counts', () => {
+test('times and counts', async () => {
   const pair = (max: number) => fc.nat(max).map(n => String(n).padStart(2, '0'))
   const clocks = fc
     .tuple(pair(99), pair(99), pair(13), pair(32), pair(24), pair(60), pair(60), fc.constantFrom(...fractions))
@@ -142,14 +142,14 @@ test('times and counts', () => {
     fc.tuple(fc.constantFrom('ms', 'ns', 'days', 'id', 'money'), counts).map(([name, count]) => `{"${name}":${count}}`),
   )
   const first = `{"time":"${times[0]}Z","day":"2026-03-01"}`
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(documents, { minLength: 100, maxLength: 100 }), all => check([first, ...all]) > 0),
     fuzz,
   )
 })
 
-test('doubles as each language writes them', () => {
-  fc.assert(
+test('doubles as each language writes them', async () => {
+  await fc.assert(
     fc.property(
       fc.array(doubleTexts, { minLength: 300, maxLength: 300 }),
       all => check(['2.5', ...all].map(text => `{"real":${text}}`)) > 0,
@@ -158,7 +158,7 @@ test('doubles as each language writes them', () => {
   )
 })
 
-test('strings with any bytes and escapes', () => {
+test('strings with any bytes and escapes', async () => {
   const escapes = [
     '\\u00e9',
     '\\u00E9',
@@ -181,7 +181,7 @@ test('strings with any bytes and escapes', () => {
   const documents = fc
     .tuple(fc.constantFrom(['{"text":"', '"}'], ['{"map":{"', '":1}}'], ['{"text":["', '"]}']), fc.array(pieces, { maxLength: 4 }))
     .map(([[open, close], some]) => Buffer.concat([open, ...some, close].map(piece => Buffer.from(piece))))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(documents, { minLength: 200, maxLength: 200 }), all => check(['{"text":"a","map":{"a":1}}', ...all]) > 0),
     fuzz,
   )
