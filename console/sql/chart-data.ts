@@ -20,19 +20,23 @@ export function scaleOf(type: string): Scale {
 }
 
 /** Returns null if no column has numbers. */
-export function firstAxes({ columns, rows }: SqlResult): Axes | null {
-  const scales = columns.map(({ type }) => scaleOf(type))
+export function firstAxes(result: SqlResult): Axes | null {
+  const scales = result.columns.map(({ type }) => scaleOf(type))
   const y = scales.lastIndexOf('number')
   if (y === -1) return null
   const x = scales.includes('time') ? scales.indexOf('time') : Math.max(0, scales.indexOf('category'))
   const splits = [-1, ...scales.flatMap((scale, at) => (at !== x && scale === 'category' ? [at] : [])).slice(0, splitsTriedMax)]
-  return { x, y, split: splits.find(split => !hasRepeats(rows, { x, y, split })) ?? -1 }
+  return { x, y, split: splits.find(split => !hasRepeats(result, { x, y, split })) ?? -1 }
 }
 
-/** Whether several rows have the same place in the chart. */
-export function hasRepeats(rows: SqlResult['rows'], { x, split }: Axes): boolean {
+/** Whether several rows have the same place in the chart. Rows that it leaves out do not count. */
+export function hasRepeats({ columns, rows }: SqlResult, { x, split }: Axes): boolean {
+  const scale = scaleOf(columns[x]!.type)
   const places = new Set<string>()
-  return rows.some(row => places.size === places.add(JSON.stringify([row[x], row[split]])).size)
+  return rows.some(row => {
+    const at = scale === 'category' ? labelOf(row[x]) : positionOf(scale, row[x])
+    return at !== null && places.size === places.add(JSON.stringify([at, row[split]])).size
+  })
 }
 
 export function labelOf(value: unknown): string {
@@ -44,8 +48,9 @@ export function numberOf(value: unknown): number | null {
   return value !== null && Number.isFinite(Number(value)) ? Number(value) : null
 }
 
-/** Unix seconds. A time without a zone counts as UTC. */
-function secondsOf(value: unknown): number | null {
+/** The place on the x axis of a line chart. A time has Unix seconds, and counts as UTC without a zone. */
+function positionOf(scale: Scale, value: unknown): number | null {
+  if (scale !== 'time') return numberOf(value)
   const text = labelOf(value).replace(' ', 'T')
   return /^\d{4}-/.test(text) ? numberOf(Date.parse(/T[\d:.]+$/.test(text) ? `${text}Z` : text) / 1000) : null
 }
@@ -56,9 +61,9 @@ export function linesOf(
   { x, y, split }: Axes,
   linesMax: number,
 ): { xs: number[]; lines: Line[]; all: number } {
-  const xOf = scaleOf(columns[x]!.type) === 'time' ? secondsOf : numberOf
+  const scale = scaleOf(columns[x]!.type)
   const points = rows.flatMap(row => {
-    const at = xOf(row[x])
+    const at = positionOf(scale, row[x])
     return at === null ? [] : [{ at, value: numberOf(row[y]), label: split === -1 ? columns[y]!.name : labelOf(row[split]) }]
   })
   const labels = [...new Set(points.map(({ label }) => label))]

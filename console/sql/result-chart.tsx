@@ -19,7 +19,7 @@ const figure = (value: number | null): string => (value === null ? '–' : digit
 export function ResultChart({ result }: { result: SqlResult }): ReactNode {
   const { columns } = result
   const [axes, setAxes] = useState(() => firstAxes(result))
-  const isAmbiguous = useMemo(() => axes !== null && hasRepeats(result.rows, axes), [result, axes])
+  const isAmbiguous = useMemo(() => axes !== null && hasRepeats(result, axes), [result, axes])
   if (axes === null) {
     return (
       <Empty icon={ChartLine} title="A chart requires a numeric column">
