@@ -5,7 +5,7 @@
 import type { AddFile, DeletionVector, Commit, RemoveFile } from '../delta/actions.ts'
 import { decodePath } from '../delta/actions.ts'
 import type { TableChange } from '../delta/change.ts'
-import { copiesRows, damageMessages, isOwnCommit, originOf } from '../delta/foreign-files.ts'
+import { copiesRows, damageMessages, isEdit, isOwnCommit, originOf, updatesRows } from '../delta/foreign-files.ts'
 import type { FileOrigin, MissedRemoval } from '../delta/foreign-files.ts'
 import { readCommits } from '../delta/load.ts'
 import type { VersionedCommit } from '../delta/load.ts'
@@ -68,6 +68,8 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
     }
     const adds = commit.adds.filter(add => unknown.delete(keyOf(add)))
     for (const add of adds) origins.set(add, origin)
+    if (isEdit(commit)) snapshot.foreign.editedAt = Math.max(snapshot.foreign.editedAt, version)
+    for (const add of updatesRows(commit) ? adds : []) snapshot.provideUpdate(keyOf(add), version)
     if (adds.length > 0 && origin.kind === 'appended') foundAt = version
     const isUnread = ownLeft > 0 && version <= unreadAt!
     if (isOwnCommit(commit)) ownLeft -= Number(isUnread)

@@ -61,6 +61,9 @@ export const editedAppId = 'bayou/edited'
 /** The same for an update of rows that are stored as bytes, if a checkpoint hides it before their backfill. */
 export const bytesUpdatedAppId = 'bayou/updated'
 
+/** The version of `bytesUpdatedAppId` up to which all such updates are backfilled. */
+export const updatesBackfilledAppId = 'bayou/updated/backfilled'
+
 /** `txn.appId` whose version is that of the last commit that gave up lost files. */
 export const lostAppId = 'bayou/lost'
 

@@ -64,7 +64,7 @@ export class ForeignFiles {
    * that, so the backfill must not wait for its next periodic check.
    */
   hasStaleRows = false
-  /** Version of the last commit since the checkpoint that may have updated columns of rows that are stored as bytes; -1 if there is none. */
+  /** Version of the last known commit that may have updated columns of rows that are stored as bytes; -1 if there is none. */
   bytesUpdatedAt = -1
   /** The keys of the files that have the rows of such commits, until a backfill replaces them. */
   readonly updated = new Set<string>()
@@ -127,6 +127,11 @@ export function copiesRows(commit: Commit): boolean {
   const { operation = '', operationParameters } = commit.commitInfo ?? {}
   const isOverwrite = /^WRITE$|REPLACE TABLE/.test(operation) && (operationParameters?.['predicate'] ?? '[]') === '[]'
   return !isOwnCommit(commit) && commit.adds.length > 0 && commit.removes.length > 0 && operation !== 'RESTORE' && !isOverwrite
+}
+
+/** Whether another program may have given new values to existing rows. */
+export function updatesRows(commit: Commit): boolean {
+  return isEdit(commit) && commit.commitInfo?.operation !== 'DELETE' && copiesRows(commit)
 }
 
 /** The origin of the files that a commit adds. */

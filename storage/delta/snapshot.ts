@@ -16,10 +16,11 @@ import { decodePath, detailBytesOf, fileKey, isAbsolutePath } from './actions.ts
 import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import { isOwnDataFile } from '../paths.ts'
-import { parseMarks, typingKey, unmarkedMark } from '../values/auto/marks.ts'
+import { parseMarks, typingKey, unmarkedMark, untypedMark } from '../values/auto/marks.ts'
 import { isLackMark } from '../values/lack-marks.ts'
+import { bytesUpdatedAppId, updatesBackfilledAppId } from './app-ids.ts'
 import { expansionOf, mergedBytesMax, weightOf } from './file-weight.ts'
-import { ForeignFiles, changesRows, copiesRows, isEdit, isOwnCommit, originOf } from './foreign-files.ts'
+import { ForeignFiles, changesRows, copiesRows, isEdit, isOwnCommit, originOf, updatesRows } from './foreign-files.ts'
 import type { FileOrigin } from './foreign-files.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { Ranged } from './offset-index.ts'
@@ -114,6 +115,8 @@ export interface SnapshotView {
   readonly misleadsReaders: boolean
   /** Records how a file of a checkpoint came into the table. Ignored if that is already known, or the file is gone. */
   provideOrigin(add: AddFile, origin: FileOrigin): void
+  /** Records that a file of a checkpoint may have the updates of another program's commit `version`. Ignored if the file is gone. */
+  provideUpdate(key: string, version: number): void
   /** Registers a `RepeatingCommit` from before the checkpoint. */
   provideRepeating(version: number, adds: readonly AddFile[], replaced: readonly AddFile[]): void
   /** Gives up on undoing a `RepeatingCommit`. */
@@ -246,8 +249,7 @@ export class Snapshot implements SnapshotView {
     let hasStaleRows = false
     if (isStale !== null) yield* eachInSteps(removes, remove => (hasStaleRows ||= isStale(this.liveFile(remove))))
     // A backfill finds the updates of rows that are stored as bytes (`updated-rows.ts`).
-    const mayUpdate = isEdit(commit) && commit.commitInfo?.operation !== 'DELETE' && copiesRows(commit)
-    yield* eachInSteps(mayUpdate ? removes : [], remove => {
+    yield* eachInSteps(updatesRows(commit) ? removes : [], remove => {
       if (this.liveFile(remove)?.hasOnlyColumns === false) this.foreign.bytesUpdatedAt = version
     })
     yield* this.#followUpdates(version, commit)
@@ -291,6 +293,21 @@ export class Snapshot implements SnapshotView {
   startAt(version: number): void {
     this.#version = version
     this.rowsChangedAt = version
+    const updatedAt = this.txn(bytesUpdatedAppId) ?? 0
+    // The checkpoint does not say which files have the updates.
+    for (const { key, marks } of updatedAt > (this.txn(updatesBackfilledAppId) ?? 0) ? this.#files.values() : [])
+      if (!isOwnDataFile(key) || parseMarks(marks).includes(unmarkedMark)) this.provideUpdate(key, updatedAt)
+  }
+
+  provideUpdate(key: string, version: number): void {
+    const file = this.#files.get(key)
+    if (file?.hasOnlyColumns !== false) return
+    this.foreign.updated.add(key)
+    this.foreign.bytesUpdatedAt = Math.max(this.foreign.bytesUpdatedAt, version)
+    if (file.marks !== '' || stalenessOf(this.metadata) === null) return
+    // As `asUntyped` does for a commit. The slices of the file refer to this object.
+    Object.assign(file, { marks: untypedMark })
+    this.foreign.hasStaleRows = true
   }
 
   partitions(): number[] {

@@ -3,6 +3,7 @@
  * message is put into columns again, and these are compared with the stored ones.
  */
 import { unmarkedMark } from '../values/auto/marks.ts'
+import { isDecimal } from '../values/decimal-type.ts'
 import { doubleAt, printValue } from '../values/json/template.ts'
 import { longOf } from '../values/layout/leaf-cursor.ts'
 import { levelAt } from '../values/leaf-column.ts'
@@ -27,8 +28,10 @@ export function mayHaveUpdates(footer: ParquetFooter): boolean {
 
 /** Columns also differ from their message if a schema or a release has changed since they were filled. These say what counts as an update. */
 export interface Edits {
-  /** Whether the file comes from an update. A checkpoint may have hidden that, so JSON, which has no defaults, is compared anyway. */
+  /** Whether the file comes from an update. The log may no longer say so, so JSON, which has no defaults, is compared anyway. */
   readonly isUpdated: boolean
+  /** Whether the format has changed. Another hint can make another time or decimal of the same field. */
+  readonly hasOtherFormat: boolean
   /** The messages in which a NULL in place of a field is an update. */
   readonly nulls: 'none' | 'json' | 'all'
 }
@@ -53,7 +56,7 @@ export class UpdatedRows {
    */
   has({ typed, value }: RowView, row: number, record: StoredRecord): boolean {
     if (typed?.hasTemplates !== true || lengthAt(value, row) < 0) return false
-    const [{ isUpdated, nulls }, isJson] = [this.#edits, record.schemaId === undefined]
+    const [{ isUpdated, hasOtherFormat, nulls }, isJson] = [this.#edits, record.schemaId === undefined]
     if (!isUpdated && !isJson) return false
     const nullsCount = nulls === 'all' || (nulls === 'json' && isJson)
     if (this.#encoder === null || this.#rows === ROWS_PER_ENCODER) [this.#encoder, this.#rows] = [new ValueEncoder(this.#options), 0]
@@ -68,6 +71,7 @@ export class UpdatedRows {
       const [before, after] = [valuesOf(fresh, at, isWidened), valuesOf(old, typed.from + row, isWidened)]
       if (before.length === 0) continue
       isTyped ||= after.length > 0
+      if (hasOtherFormat && (old.type === 'timestamp' || isDecimal(old.type))) continue
       if (isInSchemaStruct(old.path) || (before.length === after.length && before.every((text, i) => text === after[i]))) continue
       // A value that did not fit its column is in another one, such as `amount_double`, or in none.
       const isUnfit = isWidened && !before.every(text => Number.isSafeInteger(Number(text)))

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
+import { apiAt } from '../admin/support.ts'
 import { removeStore, startTestBroker } from '../support/broker.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 
@@ -22,3 +23,26 @@ test('appended rows are Avro, Protobuf and JSON with the id of their schema', { 
   assert.equal(stdout, 'passed\n')
   assert.match(JSON.stringify(broker.log), /does not fit the schema \(state: the enum has no such symbol/)
 })
+
+test(
+  "an update of a row stored as bytes reaches consumers although its program's checkpoint hides it",
+  { skip: noDeltaReaders },
+  async t => {
+    const store = await mkdtemp(join(tmpdir(), 'bayou-test-'))
+    let broker = await startTestBroker({ store })
+    t.after(async () => {
+      await broker.kill()
+      await removeStore(store)
+    })
+    const value = String.raw`{"email":"ada@example.org","name":"O\u0027Neil"}`
+    await apiAt(broker.http).call('POST /topics', { name: 'people', configs: { 'bayou.value.format': 'auto' } })
+    await apiAt(broker.http).call('POST /topics/:topic/records', { topic: 'people', records: [{ value }] })
+    await apiAt(broker.http).call('POST /sql', { sql: 'FROM people' })
+    await broker.stop()
+    const job = `import deltalake, sys; t = deltalake.DeltaTable(sys.argv[1]); t.update({'email': "'hidden'"}); t.create_checkpoint()`
+    await promisify(execFile)(process.env['BAYOU_PYTHON']!, ['-B', '-c', job, join(store, 'topics', 'people')])
+    broker = await startTestBroker({ store })
+    const { records } = await apiAt(broker.http).call('GET /topics/:topic/records', { topic: 'people', from: 'earliest' })
+    assert.equal(records[0]!.value, `{"email":"hidden","name":"O'Neil"}`)
+  },
+)

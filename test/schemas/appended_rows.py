@@ -15,7 +15,7 @@ from decimal import Decimal
 import grpc_tools
 import pyarrow as pa
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
@@ -269,6 +269,22 @@ def deletes_change_no_other_message():
     assert topic.whole_offsets() == [0] and topic.values(3)[0] == sent[0]
 
 
+def another_hint_is_no_update():
+    topic = Topic('hinted', **{'bayou.value.format': 'auto', 'bayou.value.json.hints': 'at:epoch-millis'})
+    sent = [b'{"id":%d,"at":1700000000,"name":"O\\u0027Neil"}' % n for n in range(3)]
+    for value in sent:
+        producer.produce(topic.name, value)
+    assert producer.flush(60) == 0
+    topic.await_rows(3)
+    topic.change(lambda table: table.delete('id = 2'))
+    hint = ConfigEntry('bayou.value.json.hints', 'at:epoch-seconds', incremental_operation=AlterConfigOpType.SET)
+    for result in admin.incremental_alter_configs([ConfigResource('topic', topic.name, incremental_configs=[hint])]).values():
+        result.result()
+    until('the new unit', lambda: all(str(at).startswith('2023') for at in topic.column('at')))
+    assert topic.values(2) == sent[:2]
+
+
+another_hint_is_no_update()
 deletes_change_no_other_message()
 updates_that_do_not_fit()
 updates_of_rows_stored_as_bytes()

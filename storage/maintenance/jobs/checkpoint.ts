@@ -1,5 +1,13 @@
 /** Writes checkpoints of the Delta log: after many commits, and a last one when the table has gone quiet. */
-import { bytesUpdatedAppId, editedAppId, inheritedPrefix, lateByAppId, lateUntilAppId, lostAppId } from '../../delta/app-ids.ts'
+import {
+  bytesUpdatedAppId,
+  editedAppId,
+  inheritedPrefix,
+  lateByAppId,
+  lateUntilAppId,
+  lostAppId,
+  updatesBackfilledAppId,
+} from '../../delta/app-ids.ts'
 import type { DeltaTable } from '../../delta/table.ts'
 import { StoreError } from '../../objects/object-store.ts'
 import type { MaintainedTable, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
@@ -37,6 +45,7 @@ export async function noteEdits(table: DeltaTable, { env }: MaintenanceDependenc
   const txns = Object.entries({
     [editedAppId]: editedAt,
     [bytesUpdatedAppId]: updated.size === 0 ? 0 : bytesUpdatedAt,
+    [updatesBackfilledAppId]: updated.size === 0 ? (snapshot.txn(bytesUpdatedAppId) ?? 0) : 0,
     [lostAppId]: lostAt,
   })
     .concat(Object.entries({ [lateUntilAppId]: late.untilMs, [lateByAppId]: late.byMs }))

@@ -1,5 +1,4 @@
 /** Derives the typed columns for the rows of one data file, as a flush would now. */
-import { bytesUpdatedAppId } from '../../delta/app-ids.ts'
 import { isEditedByOthers } from '../../delta/table-state.ts'
 import { typingOf, wasTyped } from '../../delta/typing.ts'
 import { mergedBytesMax } from '../../delta/file-weight.ts'
@@ -45,9 +44,10 @@ export async function* backfilledParts(
 }
 
 function editsOf(snapshot: SnapshotView, { key }: TableFile): Edits | undefined {
-  if (!isEditedByOthers(snapshot)) return undefined
-  const isUpdated = snapshot.foreign.updated.has(key) || snapshot.txns.has(bytesUpdatedAppId)
+  const isUpdated = snapshot.foreign.updated.has(key)
   const typing = typingOf(snapshot.metadata)
+  const hasOtherFormat = typing === null || typing.swap?.columns === null
+  if (!isEditedByOthers(snapshot) || (hasOtherFormat && !isUpdated)) return undefined
   // Another format or schema may put values into columns that were NULL before.
-  return { isUpdated, nulls: !isUpdated || typing === null || typing.swap?.columns === null ? 'none' : wasTyped(typing) ? 'all' : 'json' }
+  return { isUpdated, hasOtherFormat, nulls: !isUpdated || hasOtherFormat ? 'none' : wasTyped(typing) ? 'all' : 'json' }
 }

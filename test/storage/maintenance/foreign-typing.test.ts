@@ -1,6 +1,11 @@
 /** Files of other programs in a table whose history is backfilled. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { bytesUpdatedAppId, updatesBackfilledAppId } from '../../../storage/delta/app-ids.ts'
+import { addOf } from '../../../storage/delta/lost-log.ts'
+import { Snapshot } from '../../../storage/delta/snapshot.ts'
+import { stalenessOf } from '../../../storage/delta/typing.ts'
+import { noteEdits } from '../../../storage/maintenance/jobs/checkpoint.ts'
 import { World } from './world.ts'
 
 const auto = { values: { format: 'auto', columnsMax: 200 } }
@@ -30,3 +35,24 @@ test('typing does not wait for offsets that a mirror never gives to the file of 
     },
     { takesAppendedRows: false },
   ))
+
+test('the files of a checkpoint count as updated only until the update is backfilled', () =>
+  World.run(async world => {
+    const topic = await world.topic('orders')
+    await topic.configure(auto)
+    await topic.flush(plain)
+    await world.until(() => stalenessOf(topic.snapshot.metadata) !== null)
+    const { metadata, protocol } = topic.snapshot
+    const { tags: _, ...add } = { ...addOf(topic.files[0], []), path: 'part-0.parquet', stats: '{"numRecords":1}' }
+    const afterCheckpoint = () => {
+      const snapshot = new Snapshot()
+      const txns = Array.from(topic.snapshot.txns, ([appId, version]) => ({ appId, version }))
+      snapshot.absorb({ metadata, protocol, adds: [add], txns }, 0)
+      snapshot.startAt(topic.snapshot.version)
+      return [[...snapshot.foreign.updated], stalenessOf(metadata)(snapshot.file(add.path))]
+    }
+    await topic.foreign({ txns: [{ appId: bytesUpdatedAppId, version: 1 }] }, 'OPTIMIZE')
+    assert.deepEqual(afterCheckpoint(), [[add.path], true])
+    await noteEdits(topic.led.table, world)
+    assert.deepEqual([topic.snapshot.txn(updatesBackfilledAppId), afterCheckpoint()], [1, [[], false]])
+  }))
