@@ -9,8 +9,8 @@ export interface Functions {
   readonly unnesting: ReadonlySet<string>
 }
 
-/** DuckDB calls them consistent, although they read the clock. */
-const CLOCKS = ['age', 'ago', 'current_localtime', 'current_localtimestamp', 'pg_timezone_names']
+/** They read the clock, although DuckDB does not say so of all their forms. */
+const CLOCKS = ['age', 'ago', 'pg_timezone_names']
 /** Names that DuckDB treats as function calls unless a column has that name. */
 export const keywords: ReadonlySet<string> = new Set([
   ...['date', 'time', 'timestamp', 'user', 'role', 'catalog', 'schema'].map(name => `current_${name}`),
@@ -50,7 +50,9 @@ async function listFunctions(connection: DuckDBConnection): Promise<Functions> {
     return found
   }
   const scalars = new Set(namesOf(([, type]) => type === 'scalar'))
-  const unstable = namesOf(([name, , stability]) => stability !== null && stability !== 'CONSISTENT' && name !== 'error')
+  // The overloads for times with a zone, such as those of `+` and `year`, depend only on the setting TimeZone, which is locked.
+  const consistent = new Set([...namesOf(([, , stability]) => stability === 'CONSISTENT'), 'error'])
+  const unstable = namesOf(([name, , stability]) => stability !== null && !consistent.has(name))
   return {
     unstable: withMacros([...unstable, ...CLOCKS, ...keywords]),
     aggregates: withMacros(namesOf(([name, type]) => type === 'aggregate' && !scalars.has(name))),
