@@ -33,6 +33,34 @@ describe('the console of three brokers', needsBrowser, () => {
   }
   const column = (page: Page, at: number) => rowsOf(page, 'Messages').locator(`td:nth-child(${at})`).allInnerTexts()
 
+  test('lag counts the records of partitions that no member has, and of those without a commit', async t => {
+    await fill('parcels', 1, many(5))
+    const kafka = new Kafka({ brokers: [cluster.brokers[0]!.address], logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
+    const consumer = kafka.consumer({ groupId: 'couriers', maxWaitTimeInMs: 100 })
+    t.after(() => consumer.disconnect())
+    await consumer.subscribe({ topic: 'parcels', fromBeginning: true })
+    await consumer.run({ eachMessage: async () => {} })
+    await api.call('POST /topics/:topic/partitions', { topic: 'parcels', partitions: 4 })
+    await produce(
+      'parcels',
+      [0, 1, 2, 3].flatMap(partition => many(150, partition)),
+    )
+    const page = await visit(t, 'groups/couriers')
+    const lag = page.locator('.stat', { hasText: 'with no committed offset' })
+    await sees(lag, /^450$/)
+    await sees(page.locator('.notice'), 'No member is assigned the 450 records in partitions 1')
+
+    await consumer.disconnect()
+    await produce(
+      'parcels',
+      [1, 2, 3].flatMap(partition => many(100, partition)),
+    )
+    await sees(lag, /^750$/)
+    await button(page, 'Reset offsets').click()
+    await field(page, 'Reset to').selectOption('latest')
+    await sees(page, 'skip 750.')
+  })
+
   test('a reset sets the offsets of its preview, or shows a new one', async t => {
     await fill('jobs', 2, [...many(100, 0), ...many(50, 1)])
     await api.call('POST /groups/:group/reset', { group: 'workers', topic: 'jobs', partitions: [0], to: { offset: 20 } })
@@ -212,6 +240,11 @@ describe('the console of three brokers', needsBrowser, () => {
     await produce('clicks', [click(3)])
     await link(page, 'Messages').click()
     await sees(rowsOf(page, 'Messages').filter({ hasText: 'k3' }), '{"id":30}')
+    await page.locator('.toast', { hasText: 'Resumed seen' }).waitFor({ state: 'detached' })
+    const warning = page.locator('.toast', { hasText: 'noons reads' })
+    assert.doesNotMatch(await warning.innerText(), /--|bayou /)
+    await button(warning, 'Dismiss').click()
+    await warning.waitFor({ state: 'detached' })
   })
 
   test('a refused query has a way out', async t => {
