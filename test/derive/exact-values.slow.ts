@@ -18,9 +18,11 @@ test('exact values in derived topics', async t => {
       [[five, five, '2.5 {"twice":5.0,"b":null}', five, '5 {"twice":10,"b":0.5}'], []],
     )
     const nested = await run('SELECT coalesce(u) AS u, coalesce(l) AS l, "offset" AS o FROM t', { u: { n: 1, s: 'x' }, l: [{ n: [1] }] }, [
-      '{"u":{"n":5.0,"s":"y","later":1},"l":[{"n":[1.0,null,2]},null]}',
+      '{"u":{"n":5.0,"s":"y"},"l":[{"n":[1.0,null,2]},null]}',
       '{"l":[{"n":[1.0]},{"n":[1.5]}]}',
+      '{"u":{"n":5.0,"s":"y","later":1}}',
     ])
+    assert.deepEqual(nested.failed, ['2 type u'])
     assert.deepEqual(nested.values, [
       '{"u":{"n":5,"s":"y"},"l":[{"n":[1,null,2]},null],"o":0}',
       '{"u":null,"l":[{"n":[1.0]},{"n":[1.5]}],"o":1}',

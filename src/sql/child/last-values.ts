@@ -29,11 +29,9 @@ export function defineLastValues(connection: DuckDBConnection): void {
           const [texts, count] = [new ChunkStrings(input, 0), input.rowCount]
           const resultOf = resultsFor(...parameterTypes.slice(1).map((__, at) => input.getColumnVector(1 + at).getItem(0) as string))
           for (let row = 0; row < count; row++) output.setItem(row, null)
-          texts.forEachRun(count, (bytes, start, __, firstRow, endRow) => {
-            for (let row = firstRow, at = start; row < endRow; row++) {
-              const result = resultOf(bytes, at, (at += texts.lengthAt(row)))
-              if (typeof result === 'string') output.setItem(row, result)
-            }
+          texts.forEach(count, (bytes, start, end, row) => {
+            const result = resultOf(bytes, start, end)
+            if (typeof result === 'string') output.setItem(row, result)
           })
           output.flush()
         },

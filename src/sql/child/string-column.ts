@@ -1,23 +1,20 @@
-/**
- * Collects a VARCHAR or BLOB column of a DuckDB result in one buffer. The package would make a native buffer and a string of each value,
- * which costs more than most queries.
- */
+/** Collects a VARCHAR or BLOB column of a DuckDB result in one buffer. The package would make a string of each value. */
 import type { DuckDBDataChunk } from '@duckdb/node-api'
 import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
 import { bindings, duckdb } from './duckdb.ts'
+import type { Vector } from './duckdb.ts'
 
 /**
  * The layout of `duckdb_string_t` (duckdb.h): a length of 32 bits, then either the bytes of a short value, or a prefix of four bytes and a
  * pointer of 64 bits.
  */
-const [ENTRY_BYTES, INLINE_AT, INLINE_MAX, POINTER_AT] = [16, 4, 12, 8]
+const [ENTRY_BYTES, INLINE_AT, INLINE_MAX] = [16, 4, 12]
 const NO_BYTES = new Uint8Array(0)
 
 /** One column of a chunk. A column of another type must be the constant NULL. */
 export class ChunkStrings {
   readonly isText: boolean
-  /** The chunk owns the memory of the other fields. */
-  readonly #chunk: DuckDBDataChunk
+  readonly #vector: Vector
   readonly #entries: Uint8Array
   readonly #view: DataView
   /** One bit for each row, which is set unless its value is NULL. Null if no value is. */
@@ -27,7 +24,7 @@ export class ChunkStrings {
     const { typeId } = chunk.getColumnVector(column).type
     const vector = bindings.data_chunk_get_vector(chunk.chunk, column)
     const validityBytes = 8 * Math.ceil(chunk.rowCount / 64)
-    this.#chunk = chunk
+    this.#vector = vector
     this.isText = typeId === duckdb.DuckDBTypeId.VARCHAR
     const hasStrings = this.isText || typeId === duckdb.DuckDBTypeId.BLOB
     this.#entries = hasStrings ? bindings.vector_get_data(vector, chunk.rowCount * ENTRY_BYTES) : NO_BYTES
@@ -41,29 +38,14 @@ export class ChunkStrings {
     return this.#view.getUint32(row * ENTRY_BYTES, true)
   }
 
-  /** Shows the bytes of the first `count` values without copying them. Those that follow each other in DuckDB's memory are one run. */
-  forEachRun(count: number, visit: (bytes: Uint8Array, start: number, end: number, firstRow: number, endRow: number) => void): void {
-    if (count > this.#chunk.rowCount) throw new RangeError(`the chunk has fewer than ${count} rows`)
-    for (let row = 0; row < count;) {
-      const first = row++
-      const at = first * ENTRY_BYTES
-      let length = this.lengthAt(first)
-      if (length <= INLINE_MAX) {
-        if (length > 0) visit(this.#entries, at + INLINE_AT, at + INLINE_AT + length, first, row)
-        continue
-      }
-      for (; row < count && this.lengthAt(row) > INLINE_MAX && this.#distance(first, row) === length; row++) length += this.lengthAt(row)
-      const { buffer, byteOffset } = this.#entries
-      visit(bindings.get_data_from_pointer(buffer as ArrayBuffer, byteOffset + at + POINTER_AT, length), 0, length, first, row)
+  /** Shows those of the first `count` values that are neither NULL nor empty. */
+  forEach(count: number, visit: (bytes: Uint8Array, start: number, end: number, row: number) => void): void {
+    for (let row = 0; row < count; row++) {
+      const length = this.lengthAt(row)
+      const at = row * ENTRY_BYTES + INLINE_AT
+      if (length > INLINE_MAX) visit(bindings.vector_get_string_data(this.#vector, row)!, 0, length, row)
+      else if (length > 0) visit(this.#entries, at, at + length, row)
     }
-  }
-
-  /** The difference of the addresses of two values that are not inline. */
-  #distance(from: number, to: number): number {
-    const view = this.#view
-    const a = from * ENTRY_BYTES + POINTER_AT
-    const b = to * ENTRY_BYTES + POINTER_AT
-    return (view.getUint32(b + 4, true) - view.getUint32(a + 4, true)) * 2 ** 32 + (view.getUint32(b, true) - view.getUint32(a, true))
   }
 }
 
@@ -106,7 +88,7 @@ export class StringColumn {
     }
     this.isText = strings.isText
     this.#out.reserve(end - this.#out.used)
-    strings.forEachRun(count, (bytes, from, to) => this.#out.append(bytes, from, to))
+    strings.forEach(count, (bytes, from, to) => this.#out.append(bytes, from, to))
   }
 
   truncate(length: number): void {

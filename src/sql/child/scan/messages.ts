@@ -10,6 +10,7 @@ import type { ParquetFooter } from '../../../../storage/parquet/format/footer.ts
 import type { RestoredValues } from '../../../../storage/parquet/restored-values.ts'
 import { restoredValuesOf } from '../../../../storage/parquet/row-group-reader.ts'
 import { bindings } from '../duckdb.ts'
+import type { Vector } from '../duckdb.ts'
 
 interface OpenGroup {
   readonly path: string
@@ -37,7 +38,7 @@ export class Messages {
     const id = input.getColumnVector(0).getItem(0) as string
     const [files, rows] = [1, 2].map(column => input.getColumnValues(column)) as [number[], number[]]
     // The package would keep each value until `flush`, but the printer reuses its buffer.
-    const { vector } = output as unknown as { vector: object }
+    const { vector } = output as unknown as { vector: Vector }
     for (let at = 0; at < count;) {
       const [file, row] = [files[at]!, rows[at]!]
       const { start, end, values } = this.#groupOf(id, this.#paths.get(id)![file]!, row)

@@ -107,7 +107,8 @@ async function errorOf(begin: () => Promise<DuckDBResult>, take: (chunk: DuckDBD
     return null
   } catch (error) {
     const { message } = error as Error
-    if (/^(Failed to [\w ]+: )?Out of Memory/.test(message)) throw error
+    // DuckDB throws plain errors. Any other class is a fault of this program.
+    if ((error as Error).name !== 'Error' || /^(Failed to [\w ]+: )?Out of Memory/.test(message)) throw error
     const [, kind] = /^(?:Failed to [\w ]+: )?(IO|INTERNAL|FATAL) Error/.exec(message) ?? []
     if (kind !== undefined) throw new SqlError('crashed', `DuckDB has failed with an error of the kind ${kind}`)
     return message.replace(/\s*LINE \d+:.*/s, '').slice(0, 1000)
