@@ -34,6 +34,14 @@ test('SQL types of columns', async t => {
     assert.deepEqual(await rows(sql.replace('rides', 'copied')), [Object.values(expected)])
   })
 
+  await t.test('under the hint timestamp, a time without a zone is local too', async () => {
+    const configs = { ...auto, 'bayou.value.json.hints': 'pickup:timestamp,paid:timestamp' }
+    await create(api, 'hinted', [{ pickup: '2026-03-01 10:00:00', paid: '2026-03-01T10:00:00Z' }], configs)
+    const sql = `SELECT ${inNewYork('pickup')} AS a, ${inNewYork('paid')} AS b FROM hinted`
+    const expected = { a: '2026-03-01T15:00:00Z', b: '2026-03-01T05:00:00' }
+    assert.deepEqual([await rows(sql), await derived('hinted_shifted', sql)], [[Object.values(expected)], [expected]])
+  })
+
   await t.test('the current state has the types of its topic', async () => {
     const schema = { type: 'struct', fields: [{ field: 'pickup', type: 'int64', name: 'io.debezium.time.Timestamp' }] }
     await api.call('POST /topics', { name: 'cabs', partitions: 1, configs: { ...auto, 'cleanup.policy': 'compact' } })

@@ -341,9 +341,9 @@ export class Slots {
     return slot
   }
 
-  /** A column is local if none of its times has a zone. In any other, and under a hint, a time without a zone counts as UTC. */
-  #noteZone({ node, hint }: Slot, found: TimeKind): void {
-    if (found === 'timestamp' || hint !== undefined) this.#schema.noteSqlType(node, 'plain')
+  /** A column is local if none of its times has a zone. In any other, a time without a zone counts as UTC. */
+  #noteZone({ node }: Slot, found: TimeKind): void {
+    if (found === 'timestamp') this.#schema.noteSqlType(node, 'plain')
     else if (found === 'local' && (node.isNew || node.type === 'date')) this.#schema.noteSqlType(node, 'TIMESTAMP')
   }
 
