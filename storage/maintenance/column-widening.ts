@@ -53,7 +53,8 @@ export class ColumnWidening {
       }
     } catch (err) {
       for (const path of paths) this.#refused.set(pathName(path), nowMs)
-      const fields = { topic: shard.name, columns: [...new Set(paths.map(path => path.join('.')))], err }
+      // The names of columns can be personal data.
+      const fields = { topic: shard.name, columns: new Set(paths.map(pathName)).size, err }
       observer.warn('columns of whole numbers cannot become DOUBLE: they are NULL for messages with fractions', fields)
     }
     await discard(shard, [...unused.values()], this.#deps)
