@@ -112,6 +112,15 @@ test('other ids at the top level are recognized by their number, and get no colu
     assert.deepEqual([scene.types, flawsOf(scene)], [{ line1: 'string', note: 'string' }, []])
   }))
 
+test('numbered fields that were taken for ids get their columns once the limit is raised', () =>
+  Scene.run(large, async scene => {
+    await scene.flush(...many(300, n => `{"id":1,"sensor${n}":1}`))
+    assert.deepEqual(scene.types, { id: 'long' })
+    await scene.configure({ ...large, values: { ...auto, columnsMax: 1000 } })
+    await scene.flush('{"sensor300":1}')
+    assert.equal(Object.keys(scene.types).length, 302)
+  }))
+
 test('an object that turns out to have ids as keys becomes text', () =>
   Scene.run(large, async scene => {
     for (let i = 0; i < 4; i++) await scene.flush(...many(50, n => `{"id":1,"x":{"u${i * 50 + n}":1}}`))
