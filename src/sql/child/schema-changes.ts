@@ -27,6 +27,8 @@ interface Field {
   readonly ids: readonly (string | number)[]
   /** Whether a consumer reads null if the writer's schema lacks the field. */
   readonly isOptional: boolean
+  /** Whether Protobuf declares a default. */
+  readonly isDefaulted?: boolean
   readonly part: Part
 }
 
@@ -52,7 +54,8 @@ export function schemaChangesOf({ schemas, written, owners }: SchemaHistory): Sc
     const reader = newer.findLast(({ names }) => names.includes(writer.names[0]!)) ?? writer
     const fields = (writer.part.fields?.() ?? []).map(({ name }) => name)
     types.set(reader, { rows: (types.get(reader)?.rows ?? 0) + group.rows, fields: fields.toSorted().join() })
-    for (const change of compare(reader.part, writer.part, [], [], { left: FIELDS_MAX })) {
+    for (const found of compare(reader.part, writer.part, [], [], { left: FIELDS_MAX })) {
+      const change = found.kind === 'default' ? { ...found, name: group.prefix } : found
       const key = JSON.stringify(change)
       changes.set(key, { ...change, rows: (changes.get(key)?.rows ?? 0) + group.rows })
     }
@@ -75,12 +78,14 @@ function* compare(reader: Part, writer: Part, path: string[], written: string[],
   const theirs = new Map(writer.fields().map(field => [field.ids[0], field]))
   const ours = reader.fields()
   budget.left -= ours.length
-  for (const { name, ids, isOptional, part } of ours) {
+  for (const { name, ids, isOptional, isDefaulted, part } of ours) {
     const other = ids.map(id => theirs.get(id)).find(field => field !== undefined)
     if (other === undefined) {
       if (!isOptional) yield { kind: 'missing', path: [...path, name] }
       continue
     }
+    // The writer of a row without a schema id is known only by its template, which states no defaults.
+    if (other.isDefaulted ?? isDefaulted) yield { kind: 'default', path: [...written, other.name], name: '' }
     if (other.name !== name) yield { kind: 'renamed', path: [...path, name], written: [...written, other.name] }
     yield* compare(part, other.part, [...path, name], [...written, other.name], budget)
   }
@@ -179,6 +184,7 @@ function protoPart(reference: LayoutType, layout: Layout): Part {
       name,
       ids: [number!],
       isOptional: (mode === 'optional' || mode === 'group') && typeof inner !== 'object',
+      isDefaulted: layout.defaulted?.includes(`${reference as number} ${name}`) === true,
       part: protoPart(inner, layout),
     }))
   return { fields }

@@ -167,6 +167,13 @@ export function valuesIn(columns: readonly Column[], row: string): string {
   return counts.length === 1 ? counts[0]! : `list_sum([0, ${counts.join(', ')}])`
 }
 
+/** Returns SQL for the number of structs in a row that could have a value of the column: 1 for a top-level column. */
+export function placesIn({ steps }: Column, row: string): string {
+  if (steps.length === 1) return '1'
+  const structs = valuesAt(`${row}.${identifier(steps[0] as string)}`, steps.slice(1, -1))
+  return steps.every(step => typeof step === 'string') ? `(${structs} IS NOT NULL)::BIGINT` : `coalesce(list_count(${structs}), 0)`
+}
+
 /** Returns SQL for the value at the end of some steps, or for one list of all values there if the steps lead into lists or maps. */
 function valuesAt(column: string, steps: readonly PathStep[]): string {
   let [values, isList, member] = [column, false, '']

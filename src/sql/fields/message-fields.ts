@@ -32,7 +32,7 @@ import {
 } from './other-columns.ts'
 import { hasFirstValues, parsedValueLacks, withLastValues } from './repeated-fields.ts'
 import { suggestionsFor } from './rewordings.ts'
-import { changeLacks, changesOf, groupsOf } from './schema-history.ts'
+import { changeLacks, changesOf, defaultLacks, groupsOf } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { textOrderWarnings } from './text-order.ts'
 import { cureOf, joinedFindings, listText, rowsText, schemaKeysIn } from './topic-view.ts'
@@ -282,7 +282,10 @@ async function columnLacks(parts: FieldParts, view: TopicView, isOpen: (column: 
   await add('The schemas', async () => {
     const groups = stale === null || view.values?.format === 'json' ? [] : await groupsOf(job, { ...view, filter: stale })
     changes = await changesOf(job, view, groups, all, services.schemas)
-    return changeLacks(view, changes, used)
+    return joinedFindings(
+      changeLacks(view, changes, used),
+      await defaultLacks(job, { ...view, filter: stale ?? 'false' }, changes, used, all),
+    )
   })
   await add('The columns', async () => {
     const ofUnions = await unionPairs(job, view, named, all, services.layouts)

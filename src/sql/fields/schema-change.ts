@@ -12,6 +12,8 @@ export interface WrittenRows {
   readonly message: readonly number[] | string
   /** Set only for values without a schema id. Their `schema` is the latest of the topic's subject. */
   readonly template?: { readonly format: LayoutFormat; readonly layout: string }
+  /** The second word of the templates of the rows: their schema id in hex, or `-` if it is not in the value. */
+  readonly prefix: string
   readonly rows: number
 }
 
@@ -30,7 +32,7 @@ export type SchemaChange = { readonly path: readonly string[]; readonly rows: nu
   | { readonly kind: 'missing' }
   /**
    * `name` is, by kind: the unit that the rows were written with, whether or not it has changed; an enum symbol of the rows that has
-   * another name now; the event type of the rows.
+   * another name now; the event type of the rows; the `prefix` of rows whose Protobuf schema declares a default for the field.
    */
-  | { readonly kind: 'unit' | 'symbol' | 'type'; readonly name: string }
+  | { readonly kind: 'unit' | 'symbol' | 'type' | 'default'; readonly name: string }
 )

@@ -10,8 +10,8 @@ import { idEnd, readIndexes, refAt } from '../../../storage/values/schema/schema
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
-import { identifier } from '../sql-text.ts'
-import { pathText, startsWith } from './columns.ts'
+import { identifier, literal } from '../sql-text.ts'
+import { pathText, placesIn, startsWith, twinsOf, valuesIn } from './columns.ts'
 import type { Column } from './columns.ts'
 import { idHeader } from './decoded-rows.ts'
 import type { SchemaChange, WrittenRows } from './schema-change.ts'
@@ -22,6 +22,7 @@ interface Group {
   readonly ref: SchemaRef | null
   readonly template: NonNullable<WrittenRows['template']>
   readonly indexes: readonly number[]
+  readonly prefix: string
   readonly rows: number
 }
 
@@ -44,9 +45,9 @@ export async function changesOf(
   const { byRef, latest, ofSubject } = await job.unlessEnded(schemasOf(groups, subject, lookup))
   const seen = [...byRef.values()].toSorted((a, b) => (a.id ?? 0) - (b.id ?? 0))
   const schemas = [...seen, ...latest]
-  const written = groups.flatMap(({ ref, template, indexes, rows }): WrittenRows[] => {
+  const written = groups.flatMap(({ ref, template, indexes, prefix, rows }): WrittenRows[] => {
     const schema = schemas.indexOf((ref === null ? ofSubject : byRef.get(ref))!)
-    return schema < 0 ? [] : [{ schema, rows, message: indexes.length > 0 ? indexes : message, ...(ref === null && { template }) }]
+    return schema < 0 ? [] : [{ schema, prefix, rows, message: indexes.length > 0 ? indexes : message, ...(ref === null && { template }) }]
   })
   const owners = all.map(({ names, fields }) => [names.at(-1)!, fields.at(-1)!] as const)
   return await job.compareSchemas({ schemas, written, owners })
@@ -56,24 +57,24 @@ export async function changesOf(
 export async function groupsOf(job: Job, { rows, filter, uses }: TopicView): Promise<Group[]> {
   const scope = uses.some(({ isCompared }) => isCompared) ? 'all' : 'covered'
   const template = identifier(templateColumn)
-  const read = async (id: string): Promise<[string, string, string, number][]> => {
+  const read = async (id: string): Promise<[string, string, string, string, number][]> => {
     const counted = `SELECT ${template} AS text, ${id} AS header, count(*) AS count FROM ${rows} WHERE ${filter} GROUP BY ALL`
     const words = `regexp_extract(text, '^(avro|protobuf) (\\S+) \\S+ (.*)', ['format', 'prefix', 'layout'], 's')`
-    const sql = `SELECT w.format, coalesce(nullif(w.prefix, '-'), header) AS id, CASE WHEN id = '' THEN w.layout END, sum(count)
+    const sql = `SELECT w.format, coalesce(nullif(w.prefix, '-'), header) AS id, CASE WHEN id = '' THEN w.layout END, w.prefix, sum(count)
       FROM (SELECT ${words} AS w, header, count FROM (${counted})) WHERE w.format <> '' GROUP BY ALL`
     const found = await job.select(sql, SCHEMAS_MAX, scope)
     if (found.cutAt !== null) throw new SqlError('invalid', `they have more than ${SCHEMAS_MAX} schemas`)
-    return found.rows as [string, string, string, number][]
+    return found.rows as [string, string, string, string, number][]
   }
   let found = await read("''")
   if (found.some(([, id]) => id === '')) found = await read(`coalesce(hex(${idHeader}), '')`)
-  return found.map(([format, id, layout, count]) => {
+  return found.map(([format, id, layout, prefix, count]) => {
     const bytes = Buffer.from(id, 'hex')
     const end = idEnd(bytes, 0, bytes.length)
     const indexes: number[] = []
     // In Protobuf's message indexes, which follow the schema id, a single byte 0 stands for the first message of the schema.
     if (end >= 0 && readIndexes(bytes, end, bytes.length, indexes) >= 0 && indexes.length === 0) indexes.push(0)
-    return { ref: end < 0 ? null : refAt(bytes, 0), template: { format: format as LayoutFormat, layout }, indexes, rows: count }
+    return { ref: end < 0 ? null : refAt(bytes, 0), template: { format: format as LayoutFormat, layout }, indexes, prefix, rows: count }
   })
 }
 
@@ -139,6 +140,29 @@ export function changeLacks(view: TopicView, changes: readonly SchemaChange[], u
   say(`Rows of ${view.topic} have symbols of an enum under their old names (…).`, symbols)
   say(`No column of ${view.topic} tells its types of events apart, which have the same fields (…).`, counted(about('type', null)), warnings)
   return { lacks, warnings }
+}
+
+/** Finds rows in which release 0.10.0 or an earlier one has left NULL for a default that their Protobuf schema declares. */
+export async function defaultLacks(
+  job: Job,
+  view: TopicView,
+  changes: readonly SchemaChange[],
+  used: readonly Column[],
+  all: readonly Column[],
+): Promise<Findings> {
+  const declared = changes.flatMap(change => (change.kind === 'default' ? [change] : []))
+  const checks = used.flatMap(column => {
+    const prefixes = declared.filter(({ path }) => isPath(path, column.fields)).map(({ name }) => literal(name))
+    if (prefixes.length === 0 || typeof column.steps.at(-1) !== 'string') return []
+    const isOfSchema = `split_part(${identifier(templateColumn)}, ' ', 2) IN (${prefixes.join(', ')})`
+    return { column, count: `count(*) FILTER (${isOfSchema} AND ${valuesIn(twinsOf(column, all), 't')} < ${placesIn(column, 't')})` }
+  })
+  if (checks.length === 0) return {}
+  const from = `${view.rows} t WHERE ${view.filter} AND starts_with(${identifier(templateColumn)}, 'protobuf ')`
+  const [counts] = (await job.select(`SELECT ${checks.map(({ count }) => count).join(', ')} FROM ${from}`, 1, 'covered')).rows as [number[]]
+  const found = checks.flatMap(({ column }, at) => (counts[at] === 0 ? [] : `${pathText(column.names)}: ${rowsText(counts[at]!)}`))
+  const text = `Rows of ${view.topic} from an earlier release have NULL where a consumer reads a declared default (${listText(found)}).`
+  return found.length === 0 ? {} : { lacks: [`${text} ${cureOf(view)}`] }
 }
 
 function isPath(a: readonly string[], b: readonly string[]): boolean {

@@ -79,6 +79,8 @@ export interface Layout {
   readonly aliases?: Readonly<Record<string, readonly string[]>>
   /** The fields whose timestamps have no zone, by the same keys. A value that is no record is `-1 value`. */
   readonly local?: readonly string[]
+  /** The Protobuf fields with a declared default, by the same keys. */
+  readonly defaulted?: readonly string[]
   /** The declarations of Avro's `types`. */
   readonly named?: readonly NamedType[]
   /** The top-level messages of a Protobuf file. */

@@ -57,12 +57,16 @@ export function protoLayout({ file, registry }: ProtoSchema, isDeclared = false)
     if (type.kind === 'message') types.push(['record', type.fields.map(fieldOf)])
     else types.push(['enum', type.values.map(({ name }) => name), type.values.map(({ number }) => number)])
   }
-  return { format: 'protobuf', root, types, messages }
+  const defaulted = [...indexes].flatMap(([type, index]) =>
+    type.kind === 'message' ? type.fields.flatMap(field => (defaultOf(field) === null ? [] : `${index} ${field.name}`)) : [],
+  )
+  return { format: 'protobuf', root, types, messages, ...(defaulted.length > 0 && { defaulted }) }
 }
 
 /** Returns the bytes of a declared default. A member of a oneof has none, since its column also says which member is set. */
 function defaultOf(field: DescField): Uint8Array | null {
-  const value = 'getDefaultValue' in field && field.oneof === undefined ? field.getDefaultValue() : undefined
+  const isSingle = (field.fieldKind === 'scalar' || field.fieldKind === 'enum') && field.oneof === undefined
+  const value = isSingle ? field.getDefaultValue() : undefined
   if (value === undefined) return null
   const type = ScalarType[field.scalar ?? ScalarType.INT32].toLowerCase() as Lowercase<keyof typeof ScalarType>
   return new BinaryWriter()[type](value as never).finish()
