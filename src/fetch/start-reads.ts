@@ -1,12 +1,17 @@
-/** Counts the fetches of consumers at the start of each log. Coordinators tell from them where a group has begun. */
+/** Counts how often consumers fetch the start of each log, and ask for its end. Coordinators tell from that where a group has begun. */
 import type { PartitionLog } from '../../storage/partition/types.ts'
 
-const counts = new WeakMap<PartitionLog, number>()
+const fetches = new WeakMap<PartitionLog, number>()
+const lookups = new WeakMap<PartitionLog, number>()
 
 export function countStartRead(log: PartitionLog, fetchOffset: number): void {
-  if (fetchOffset <= log.logStartOffset && fetchOffset < log.highWatermark) counts.set(log, startReadsOf(log) + 1)
+  if (fetchOffset <= log.logStartOffset && fetchOffset < log.highWatermark) fetches.set(log, (fetches.get(log) ?? 0) + 1)
 }
 
-export function startReadsOf(log: PartitionLog): number {
-  return counts.get(log) ?? 0
+export function countEndLookup(log: PartitionLog): void {
+  lookups.set(log, (lookups.get(log) ?? 0) + 1)
+}
+
+export function startReadsOf(log: PartitionLog): { count: number; endLookups: number; end: number } {
+  return { count: fetches.get(log) ?? 0, endLookups: lookups.get(log) ?? 0, end: log.highWatermark }
 }

@@ -1,13 +1,14 @@
 /**
  * Finds out where the consumers of a group began in partitions without a commit, so that the records before that are no lag. No request
- * says so. A consumer that has just asked for its offsets began at the end if the partition's start is not fetched soon afterwards.
+ * says so. A consumer that has just asked for its offsets began at the end if, soon afterwards, the partition's end is looked up and its
+ * start is not fetched. A consumer that is paused at the start does neither.
  */
 import type { Clock } from '../../storage/env.ts'
 import { within } from '../../storage/tasks/timeout.ts'
 import type { TopicId } from '../../storage/types.ts'
 import type { Place, TopicLogs } from './ports.ts'
 
-/** A consumer that begins at the start has fetched it within this time. */
+/** A consumer has looked up the end, or fetched the start, within this time. */
 const FIRST_FETCH_MS = 3000
 /** If a leader takes longer, nothing is learned about its partitions. */
 const LEADERS_MS = 1000
@@ -37,11 +38,11 @@ export class Beginnings {
     if (before === undefined || before.values().every(({ end }) => end === 0)) return
     const compare = async (): Promise<void> => {
       const after = await within(clock, LEADERS_MS, logs.startReadsOf(places))
-      for (const [place, { count, end }] of before) {
-        // A leader that is silent or new tells nothing.
-        const reads = (after?.get(place)?.count ?? -1) - count
-        if (reads === 0) this.#offsets.set(keyOf(place), end)
-        if (reads > 0) this.#offsets.delete(keyOf(place))
+      for (const [place, now] of after ?? []) {
+        const then = before.get(place)
+        if (then === undefined) continue
+        if (now.count > then.count) this.#offsets.delete(keyOf(place))
+        if (now.count === then.count && now.endLookups > then.endLookups) this.#offsets.set(keyOf(place), then.end)
       }
     }
     clock.schedule(FIRST_FETCH_MS, () => void compare())

@@ -64,9 +64,10 @@ export interface Place {
   readonly partition: number
 }
 
-/** How often consumers have fetched the start of a log, and where it ends. */
+/** How often consumers have fetched the start of a log and asked for its end, and where it ends. */
 export interface StartReads {
   readonly count: number
+  readonly endLookups: number
   readonly end: number
 }
 

@@ -67,7 +67,7 @@ export class RecordTimes {
     const log = this.#deps.topics.partition(topicId, partition)
     if (log === null) return null
     const openOffset = log.lastStableOffset < log.highWatermark ? log.lastStableOffset : null
-    if (fromOffset === null) return { openOffset, startReads: { count: startReadsOf(log), end: log.highWatermark } }
+    if (fromOffset === null) return { openOffset, startReads: startReadsOf(log) }
     // A mirror may not have copied the record yet.
     if (fromOffset >= log.highWatermark) return { openOffset }
     try {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { after, mock, test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
 import { Fetch } from '../../protocol/messages/01-fetch.ts'
+import { ListOffsets } from '../../protocol/messages/02-list-offsets.ts'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
@@ -209,14 +210,15 @@ test('partitions without a commit count from where kafkajs began, in the metrics
   aheadMs = 0
   await cluster.createTopic('parcels', broker, 2)
   for (const partition of [0, 1]) await write('parcels', DAY_MS, partition)
-  await topicWithOldRecords('poison')
+  for (const name of ['poison', 'later']) await topicWithOldRecords(name)
   const kafka = new Kafka({ brokers: [broker.address], logLevel: logLevel.NOTHING })
   const hang = Promise.withResolvers<void>()
-  const [atEnd, hung] = [
-    kafka.consumer({ groupId: 'at-end', maxWaitTimeInMs: 100 }),
-    kafka.consumer({ groupId: 'hung', maxWaitTimeInMs: 100 }),
-  ]
-  t.after(() => (hang.resolve(), Promise.all([atEnd.disconnect(), hung.disconnect()])))
+  const consumerOf = (groupId: string) => kafka.consumer({ groupId, maxWaitTimeInMs: 100 })
+  const [atEnd, hung, paused] = [consumerOf('at-end'), consumerOf('hung'), consumerOf('paused')]
+  t.after(() => (hang.resolve(), Promise.all([atEnd, hung, paused].map(consumer => consumer.disconnect()))))
+  await paused.subscribe({ topic: 'later', fromBeginning: true })
+  paused.on(paused.events.GROUP_JOIN, () => paused.pause([{ topic: 'later' }]))
+  await paused.run({ eachMessage: async () => {} })
   await hung.subscribe({ topic: 'poison', fromBeginning: true })
   await hung.run({ eachMessage: () => hang.promise })
   await atEnd.subscribe({ topic: 'parcels' })
@@ -226,6 +228,7 @@ test('partitions without a commit count from where kafkajs began, in the metrics
   await eventually('no lag of old records', async () => (await lagOf('at-end')) === 0)
   assert.deepEqual(await both('at-end', 'parcels'), [0, 0])
   assert.deepEqual(await both('hung', 'poison'), [2, 2])
+  assert.deepEqual(await both('paused', 'later'), [2, 2])
 
   await write('parcels')
   await eventually('a commit', async () => (await api.call('GET /groups/:group', { group: 'at-end' })).partitions[0]!.offset === 4)
@@ -269,6 +272,7 @@ test('a group at the end is not stuck if another consumer reads the start during
   const hasLag = (lag: number) =>
     eventually(`a lag of ${lag}`, async () => (await api.call('GET /groups/:group', { group: groupId })).lag === lag)
   await askForOffsets()
+  await client.send(ListOffsets, 7, { replicaId: -1, topics: [{ name, partitions: [{ partitionIndex: 1, timestamp: -1 }] }] })
   await hasLag(0)
   assert.equal((await shown(groupId, name)).records, '0')
 
