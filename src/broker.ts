@@ -141,11 +141,13 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
       const refusedBytes = started.engine?.refusedSegmentBytes ?? null
       if (refusedBytes !== null) {
         state.notReady = reason
-        log.error({ reason, refusedBytes }, 'the store refuses a segment as too large: the broker starts anew with smaller ones')
+        const advice = 'Raise the size limit of the store or its proxy, and restart the broker.'
+        log.error({ reason, refusedBytes, advice }, 'the store refuses a segment as too large: the broker starts anew with smaller ones')
         return fatal.resolve(new SegmentRefusedError(refusedBytes, reason))
       }
       state.notReady = `fenced: ${reason}`
-      log.error({ reason }, 'fenced: another broker process took over the topics of this one; nothing is acknowledged any more')
+      const advice = 'If this was not planned, look for a pause of the machine, or for a second broker with this node.id.'
+      log.error({ reason, advice }, 'fenced: another broker process took over the topics of this one; nothing is acknowledged any more')
       fatal.resolve(new Error(`fenced: ${reason}`))
     })
   } catch (error) {

@@ -227,7 +227,7 @@ export class MaintainedTable implements CurrentMaintainer {
       limits: { rows: rows * this.#stepShare, bytes: bytes * this.#stepShare },
       fileRows: FILE_ROWS,
       compression: this.#compression,
-      warn: message => log.warn({ topic: led.name }, message),
+      warn: (message, advice) => log.warn({ topic: led.name, advice }, message),
       signal: scope.signal,
     })
     if (outcome.kind === 'upserted') this.#upserted = outcome.awaitsTyping ? undefined : { ends, complete, editedAt, metadata }

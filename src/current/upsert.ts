@@ -62,7 +62,7 @@ export interface UpsertParts {
   /** The maximum number of rows in a file. */
   readonly fileRows: number
   readonly compression: string
-  readonly warn: (message: string) => void
+  readonly warn: (message: string, advice: string) => void
   readonly signal: AbortSignal
 }
 
@@ -188,7 +188,11 @@ class Upsert {
           break
         }
         if (result.stored.notes !== key) this.#notes.pop()
-        if (result.lacksNotes) warn('the notes of a current-state table are gone; changes that come late or again may count wrongly')
+        if (result.lacksNotes)
+          warn(
+            'the notes of a current-state table are gone; changes that come late or again may count wrongly',
+            'If the topic has its whole history, delete the folder of the table.',
+          )
         stored = result.hasLeftOut && !isAnew && this.#isCompactedAhead() ? this.#withLoss(result.stored, this.#nowMs) : result.stored
         if (isRead && runs.isEmpty) return { ...result, stored }
         this.#wasBehind = true
@@ -211,7 +215,10 @@ class Upsert {
       await this.#noteFlaws(this.#before)
       throw new DeltaError('unsupported', CHANGED_FILES)
     }
-    warn('another program has changed the files of a current-state table, which is built again from its topic')
+    warn(
+      'another program has changed the files of a current-state table, which is built again from its topic',
+      'Let other programs only read it.',
+    )
     return null
   }
 
@@ -250,7 +257,10 @@ class Upsert {
 
   #withLoss(stored: Stored, beforeMs: number): Stored {
     if (stored.facts.lostBeforeMs === undefined)
-      this.#parts.warn('records have left a topic before they were merged into its current-state table')
+      this.#parts.warn(
+        'records have left a topic before they were merged into its current-state table',
+        'Take a new snapshot of the source.',
+      )
     return { ...stored, facts: { ...stored.facts, lostBeforeMs: Math.max(beforeMs, stored.facts.lostBeforeMs ?? 0) } }
   }
 

@@ -45,7 +45,11 @@ export function followFile(setting: string, path: string, load: () => Promise<vo
     },
     failed(error) {
       const reason = messageOf(error)
-      if (reason !== logged) log.error({ setting, reason }, 'a changed file cannot be used: its earlier content stays in force')
+      if (reason !== logged)
+        log.error(
+          { setting, reason, advice: 'Correct it before a broker restarts.' },
+          'a changed file cannot be used: its earlier content stays in force',
+        )
       return (logged = reason)
     },
   }

@@ -142,7 +142,11 @@ export class Follower implements Supervised {
     const after = await changeDerivation(broker, this.#topic, current =>
       isOwn(current) ? { ...current, state: 'stopped', reason, failedRecord } : current,
     )
-    if (after.derivation?.reason === reason) broker.log.error({ topic: this.#topic.name, reason }, 'a derived topic has stopped')
+    if (after.derivation?.reason === reason)
+      broker.log.error(
+        { topic: this.#topic.name, reason, advice: 'See "When it stops" in docs/DERIVED.md.' },
+        'a derived topic has stopped',
+      )
   }
 
   async #follow(reading: Asking, writing: Asking, own: Asking, endReading: () => void): Promise<void> {

@@ -39,6 +39,10 @@ export async function resumeWithinLogs(
     if (clock.monotonic() >= untilMs) return false
     await clock.sleep(RETRY_MS)
   }
-  if (records > 0) log.warn({ group: groupId, records }, 'the records at the offsets of a group are deleted; it resumes at the log start')
+  if (records > 0)
+    log.warn(
+      { group: groupId, records, advice: 'If the group was behind, raise the retention.' },
+      'the records at the offsets of a group are deleted; it resumes at the log start',
+    )
   return true
 }

@@ -48,7 +48,11 @@ export class TopicGuard {
       if (found?.errorCode !== KafkaError.NONE || !isCopyable(found)) return null
       this.#found.set(name, env.clock.monotonic())
       if (this.#found.size > REFUSED_MAX) this.#found.delete(this.#found.keys().next().value!)
-      else if (!wasKnown && !isMirrored) log.warn({ topic: name }, 'a topic is not created, because the source of a link has it')
+      else if (!wasKnown && !isMirrored)
+        log.warn(
+          { topic: name, advice: `Add it to the --topics of the link, or exclude it there as !${name}.` },
+          'a topic is not created, because the source of a link has it',
+        )
     }
     const message = isMirrored
       ? `The source of the link ${linkName} has the topic ${name}, which is about to be mirrored.`

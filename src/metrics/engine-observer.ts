@@ -46,16 +46,26 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
         if (unread.length > 0 && !misses.some(({ reason }) => reason === 'message'))
           warn('messages could not be read with a schema; queries find them only in `value`', { topic, ...Object.fromEntries(unread) })
       },
-      trouble: ({ id, name: topic }, message, cause) => {
+      trouble: ({ id, name: topic }, message, cause, advice) => {
         metrics.tables.flushFailed()
         troubles.failed(id, message, cause)
         const admitted = limiter.admit(`flush ${topic} ${message}`)
-        if (admitted !== null) log.warn({ topic, err: cause, suppressed: admitted.suppressed }, message)
+        if (admitted !== null) log.warn({ topic, err: cause, suppressed: admitted.suppressed, advice }, message)
       },
       quarantined: (topic, partition, baseOffset, reason, key) => {
         metrics.tables.batchQuarantined()
         const where = key === null ? 'nothing is left of its bytes' : 'its bytes are kept under `key`'
-        log.error({ topic, partition, baseOffset, reason, key }, `a record batch is damaged and was left out of its table; ${where}`)
+        log.error(
+          {
+            topic,
+            partition,
+            baseOffset,
+            reason,
+            key,
+            advice: 'Look for a program that changes objects below lanes/, or for a faulty producer.',
+          },
+          `a record batch is damaged and was left out of its table; ${where}`,
+        )
       },
     },
     maintenance: {
@@ -78,7 +88,8 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
       },
       refused: (topic, path, cause) => {
         metrics.tables.appendedFileRefused()
-        warn('rows that another program wrote cannot become records and stay in the table as they are', { topic, path, err: cause })
+        const advice = 'Correct or delete the rows of this file.'
+        warn('rows that another program wrote cannot become records and stay in the table as they are', { topic, path, err: cause, advice })
       },
     },
     batchesLost: () => metrics.tables.batchQuarantined(),

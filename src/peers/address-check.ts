@@ -47,7 +47,8 @@ async function check(deps: AddressCheckConfig, peer: IncarnationRecord, tries: n
   const { brokerId, endpoints } = peer
   for (const { name } of journal.state.incarnations.get(incarnation)!.endpoints) {
     if (tries > 1 || endpoints.some(endpoint => endpoint.name === name)) continue
-    warn(`broker ${brokerId} has no listener ${name}, so clients of that listener cannot use its topics`, { endpoints })
+    const advice = 'Give all brokers the same listener names.'
+    warn(`broker ${brokerId} has no listener ${name}, so clients of that listener cannot use its topics`, { endpoints, advice })
   }
   try {
     await peers.send(peer.incarnation, Metadata, METADATA_VERSION, { topics: [] })

@@ -96,7 +96,11 @@ export class KeySet {
   /** The library throws plain errors for a key that it cannot import, or that is too short. */
   #unusable(error: unknown): Error {
     const reason = (error as Error).message
-    if (!this.#hasWarned) this.#options.log.warn({ reason }, 'a key for tokens cannot be used: its tokens are refused')
+    if (!this.#hasWarned)
+      this.#options.log.warn(
+        { reason, advice: 'Replace the key at the identity provider.' },
+        'a key for tokens cannot be used: its tokens are refused',
+      )
     this.#hasWarned = true
     return new errors.JWKInvalid(`its key cannot be used: ${reason}`)
   }
@@ -117,7 +121,11 @@ export class KeySet {
       this.#isFailing = this.#hasWarned = false
     } catch (error) {
       const effect = this.#keys === null ? 'all tokens are refused' : 'the known ones stay in force'
-      if (!this.#isFailing) log.warn({ ...fields, reason: reasonOf(error) }, `the keys for tokens cannot be read: ${effect}`)
+      if (!this.#isFailing)
+        log.warn(
+          { ...fields, reason: reasonOf(error), advice: 'Repair their source before the broker restarts.' },
+          `the keys for tokens cannot be read: ${effect}`,
+        )
       this.#isFailing = true
     }
     this.#triedMs = clock.monotonic()

@@ -271,7 +271,8 @@ export class KafkaServer {
     const { log, logLimiter, observer } = this.#options
     observer.connectionRefused(reason)
     const admitted = logLimiter.admit(`${reason} ${ip}`)
-    if (admitted !== null) log.warn({ listener: name, client: `/${ip}`, setting, ...admitted }, 'too many connections: refused')
+    const advice = 'Raise that setting, or find the client that does not close its connections.'
+    if (admitted !== null) log.warn({ listener: name, client: `/${ip}`, setting, ...admitted, advice }, 'too many connections: refused')
   }
 
   /** Begins the connection when it may try to authenticate. */

@@ -179,7 +179,11 @@ export class LaunchedBroker {
     onStarted?.(refusal === null)
     const fields = fieldsOf(started, this.#settings.config)
     if (refusal === null) log.info(fields, 'ready')
-    else log.error({ ...fields, reason: refusal.message }, 'the store takes no writes: only reads are served until it does')
+    else
+      log.error(
+        { ...fields, reason: refusal.message, advice: 'Free space in the store, or permit writes.' },
+        'the store takes no writes: only reads are served until it does',
+      )
     const over = new AbortController()
     const writable = refusal === null ? [] : [untilWritable(store, refusal, this.#roomBytes, over.signal)]
     // A promise that outlives this incarnation would keep the result of the race, and through an error's stack the whole broker.

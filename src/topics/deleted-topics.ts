@@ -86,7 +86,11 @@ export class DeletedTopics {
     if (outcome.kind !== 'appended') return
     for (const { name: topic, id, deletion } of due) {
       if (deletion.untilMs <= env.clock.now()) log.info({ topic, id }, 'deleted topic purged')
-      else log.warn({ topic, id }, 'a deleted topic is purged early, because too many are kept')
+      else
+        log.warn(
+          { topic, id, advice: 'Delete short-lived topics with --purge.' },
+          'a deleted topic is purged early, because too many are kept',
+        )
     }
   }
 

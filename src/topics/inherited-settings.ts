@@ -73,7 +73,8 @@ export function watchDisagreements(journal: Pick<Journal, 'state' | 'watch'>, lo
     if (seen === journal.state.incarnations) return
     seen = journal.state.incarnations
     const found = disagreementsIn(journal.state)
-    for (const one of found) if (!logged.has(one.setting)) log.warn(one, 'brokers disagree on a setting that topics inherit')
+    const advice = 'Give all brokers the same value, or set the config on the topics.'
+    for (const one of found) if (!logged.has(one.setting)) log.warn({ ...one, advice }, 'brokers disagree on a setting that topics inherit')
     logged = new Set(found.map(({ setting }) => setting))
   }
   signal.addEventListener('abort', journal.watch(follow))

@@ -73,6 +73,7 @@ export class EndRefreshes {
     if ((oldest.timestampMs ?? 0) < state.guessedAtMs)
       shard.table.report('a client was told an end before appended rows were found; a job that read up to it has missed them', {
         version: oldest.version,
+        advice: 'Run such a job again.',
       })
     state.guessedAtMs = -Infinity
   }

@@ -258,6 +258,7 @@ export class SourceFiles {
       shard.table.report('a file that another program wrote may not be read; later appended rows wait for it', {
         path: file.path,
         err: error,
+        advice: 'Give the broker access to the file and its encryption key.',
       })
     throw error
   }

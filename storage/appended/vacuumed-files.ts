@@ -79,6 +79,7 @@ async function writeAgain(shard: AppendedShard, results: readonly AddFile[], fir
     })
   } catch (err) {
     if (err instanceof StoreError) throw err
-    shard.table.report('a deleted data file with appended rows could not be written again', { from: path, err })
+    const advice = 'Restore the file, or reset the consumers past it.'
+    shard.table.report('a deleted data file with appended rows could not be written again', { from: path, err, advice })
   }
 }

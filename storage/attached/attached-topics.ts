@@ -201,7 +201,11 @@ export class AttachedTopics {
       this.#reads.warm()
     } catch (error) {
       if (!this.#scope.isClosed)
-        warn('the offsets of an attached topic cannot be read, so it is not served', { topic: topic.name, err: error })
+        warn('the offsets of an attached topic cannot be read, so it is not served', {
+          topic: topic.name,
+          err: error,
+          advice: 'Restore the object, or delete the topic and attach the table again.',
+        })
     }
   }
 

@@ -162,6 +162,7 @@ export class Cuts {
     } else if (contact.route === 'reconnecting' && contact.missed - contact.routed.missed >= RECONNECT_PULSES) {
       observer.warn(`broker ${brokerId} runs, but the network between it and this broker is cut; requests go through the store`, {
         endpoints,
+        advice: 'Check the firewalls and routes between them, in both directions.',
       })
       this.#setRoute(contact, 'store')
     }

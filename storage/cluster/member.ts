@@ -221,7 +221,10 @@ export class ClusterMember {
     over.abort()
     const left = ledCount(journal.state, incarnation)
     if (isDone !== true && left > 0)
-      observer.warn('not all topics were moved in time; other brokers take them over after the stop', { left })
+      observer.warn('not all topics were moved in time; other brokers take them over after the stop', {
+        left,
+        advice: 'Raise shutdown.timeout.ms.',
+      })
     return left < before
   }
 

@@ -204,6 +204,7 @@ export class Watcher {
     this.#deps.observer.warn(`broker ${brokerId} has no heartbeat; the other brokers take over its topics`, {
       incarnation,
       silentMs: Math.round(silentMs),
+      advice: 'Read its log. If it was only slow, raise its broker.session.timeout.ms.',
     })
   }
 

@@ -33,6 +33,10 @@ export const damageMessages = {
   repeated: 'another program has rewritten repeated rows before their repair; they may be in the table twice',
   claimed: 'another program has rewritten appended rows that had offsets of their own; consumers may miss them',
 } as const
+export const damageAdvice = {
+  repeated: 'Look for rows with the same partition and offset, and delete the copies.',
+  claimed: 'Delete the rows, and append them without the column offset.',
+} as const
 
 export interface Damage {
   readonly kind: keyof typeof damageMessages

@@ -128,6 +128,7 @@ export class TableLoader {
       files: adds.length,
       lostFiles,
       mayLack,
+      advice: 'See "Lost objects" in docs/DISASTER-RECOVERY.md.',
     })
   }
 
@@ -237,7 +238,8 @@ export class TableLoader {
       snapshot.apply(version, written.kind === 'created' ? commit : written.commit)
       if (written.kind === 'created') {
         const by = winner === null ? 'nobody' : (winner.commitInfo?.engineInfo ?? 'an unknown writer')
-        this.#options.warn?.(`commit ${replaced.version} was replaced by ${by}; its records are committed again`, { version })
+        const advice = 'Give that writer a log store with conditional writes, or stop it.'
+        this.#options.warn?.(`commit ${replaced.version} was replaced by ${by}; its records are committed again`, { version, advice })
         break
       }
       // This commit may come from another broker that repairs the same damage, and can be replaced as well.
@@ -303,6 +305,7 @@ export class TableLoader {
             location: this.#location,
             table: by,
             files: removes.length,
+            advice: 'Let that program use another folder.',
           },
         )
     }
@@ -331,6 +334,7 @@ export class TableLoader {
     if (lost.size === 0) return change
     this.#options.report('records are lost: their commit was replaced by another writer, and their data files are gone', {
       paths: [...lost],
+      advice: 'Stop the writer without conditional writes, and any VACUUM with zero retention.',
     })
     const rest = { ...change, adds: change.adds.filter(({ path }) => !lost.has(path)) }
     return rest.adds.length + rest.removes.length + rest.txns.length === 0 ? null : rest

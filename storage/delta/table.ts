@@ -21,7 +21,7 @@ import { assertChange, commitOf, judge, suspensionOf } from './change.ts'
 import type { CommitOutcome, TableChange } from './change.ts'
 import { readHint } from './checkpoint-hint.ts'
 import { DeltaError, isLogLost } from './errors.ts'
-import { damageMessages, isOwnCommit } from './foreign-files.ts'
+import { damageAdvice, damageMessages, isOwnCommit } from './foreign-files.ts'
 import { incidentOf, withIncidents } from './incidents.ts'
 import type { Incident } from './incidents.ts'
 import { parallelGets, readInOrder } from './load.ts'
@@ -535,7 +535,7 @@ export class DeltaTable {
   }
 
   #reportDamage({ foreign }: Snapshot): void {
-    for (const { kind, version } of foreign.damage.splice(0)) this.report(damageMessages[kind], { version })
+    for (const { kind, version } of foreign.damage.splice(0)) this.report(damageMessages[kind], { version, advice: damageAdvice[kind] })
   }
 
   #noteVacuum(): void {

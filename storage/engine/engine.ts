@@ -507,7 +507,8 @@ export class StorageEngine implements PartitionHost {
 
   readFailed(shardId: ShardId, partition: number, fromOffset: Offset, error: unknown): void {
     const topic = this.#shards.get(shardId)?.name ?? shardId
-    this.#deps.observer.warn('records could not be read; the consumer tries again', { topic, partition, fromOffset, err: error })
+    const advice = 'If this repeats, run bayou doctor --verify.'
+    this.#deps.observer.warn('records could not be read; the consumer tries again', { topic, partition, fromOffset, err: error, advice })
   }
 
   /** The shards whose tables this process writes. */

@@ -28,7 +28,7 @@ export interface ObservedShard {
 /** Receives the events of flushes, for metrics and the log. */
 export interface FlushObserver {
   flushed(shard: ObservedShard, result: FlushResult): void
-  trouble(shard: ObservedShard, message: string, cause?: unknown): void
+  trouble(shard: ObservedShard, message: string, cause?: unknown, advice?: string): void
   /**
    * A batch was left out of the table because it is damaged. `key`: the object that holds what is left of its bytes, null if nothing is
    * left.

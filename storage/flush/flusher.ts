@@ -295,7 +295,12 @@ export class Flusher {
           return assertNever(outcome)
       }
     }
-    observer.trouble(shard, `the flush lost against other writers of the table ${REPLANS_MAX} times`)
+    observer.trouble(
+      shard,
+      `the flush lost against other writers of the table ${REPLANS_MAX} times`,
+      undefined,
+      'Let them commit less often.',
+    )
     return options.retryMs
   }
 
@@ -467,7 +472,7 @@ export class Flusher {
 
   async #suspended(reason: string, files: readonly WrittenFile[]): Promise<number> {
     await this.#deps.files.discard(this.#shard, files)
-    this.#deps.observer.trouble(this.#shard, `flushing is suspended: ${reason}`)
+    this.#deps.observer.trouble(this.#shard, `flushing is suspended: ${reason}`, undefined, 'Undo that change of the table.')
     return this.#deps.options.retryMs
   }
 }

@@ -61,7 +61,8 @@ export class BulkMerges {
     } catch (err) {
       const isRefused = isLasting(err) || (err instanceof StoreError && !err.retriable)
       if (scope.isClosed || err instanceof DamagedFileError || (!isRefused && ++this.#failures < FAILURES_MAX)) throw err
-      observer.warn(name, 'large data files cannot be written; for an hour, merges write smaller ones', { err })
+      const advice = 'Check that the broker may make and abort multipart uploads.'
+      observer.warn(name, 'large data files cannot be written; for an hour, merges write smaller ones', { err, advice })
       this.#failures = 0
       this.#restsUntilMs = env.clock.monotonic() + REST_MS
       return false

@@ -55,7 +55,8 @@ export class ColumnWidening {
       for (const path of paths) this.#refused.set(pathName(path), nowMs)
       // The names of columns can be personal data.
       const fields = { topic: shard.name, columns: new Set(paths.map(pathName)).size, err }
-      observer.warn('columns of whole numbers cannot become DOUBLE: they are NULL for messages with fractions', fields)
+      const advice = 'Set bayou.value.format=auto on the topic.'
+      observer.warn('columns of whole numbers cannot become DOUBLE: they are NULL for messages with fractions', { ...fields, advice })
     }
     await discard(shard, [...unused.values()], this.#deps)
   }

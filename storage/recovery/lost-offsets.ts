@@ -33,7 +33,8 @@ export class LostOffsets {
     this.#intactFrom = intactFrom
     for (const { lane, ...fields } of lost) {
       const name = lane === null ? null : `${lane.brokerId}/${lane.incarnation}`
-      warn('an object of the write-ahead log is missing or damaged: acknowledged records are lost', { lane: name, ...fields })
+      const advice = 'See "Lost objects" in docs/DISASTER-RECOVERY.md.'
+      warn('an object of the write-ahead log is missing or damaged: acknowledged records are lost', { lane: name, ...fields, advice })
     }
   }
 

@@ -95,6 +95,7 @@ async function findBehind(shards: readonly LedShard[], recoveredEnds: LogEnds, {
     warn('the write-ahead log has lost its last segments; records that got these offsets since the failover are lost', {
       topic: shard.name,
       ranges: ranges.slice(0, RANGES_NAMED_MAX),
+      advice: 'Send these records again, and find out why the store has lost objects.',
     })
     behind.push(shard)
   }

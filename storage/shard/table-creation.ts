@@ -84,7 +84,8 @@ async function create(shard: CreatedShard, { env, journal, shardsOf, warn }: Sha
     const { table } = shard
     const { location } = table
     if (outcome.kind === 'created' && (shard.hasFlushed || table.snapshot.fileCount > 0)) {
-      const fields = { location, files: table.snapshot.fileCount, missing: missingOffsets(shard), mayLack }
+      const advice = 'See "Lost objects" in docs/DISASTER-RECOVERY.md.'
+      const fields = { location, files: table.snapshot.fileCount, missing: missingOffsets(shard), mayLack, advice }
       table.report('the table of a topic was removed from the store and is made anew with what is left', fields)
     }
     if (outcome.kind !== 'occupied') return

@@ -177,7 +177,10 @@ export class CredentialVendor {
     this.#requests.inc({ result: 'failed' })
     const admitted = this.#logLimiter.admit(error.kind)
     if (admitted !== null)
-      this.#parts.log.warn({ location, reason: error.message, ...admitted }, 'the store has issued no credentials for a table')
+      this.#parts.log.warn(
+        { location, reason: error.message, ...admitted, advice: 'Run bayou doctor.' },
+        'the store has issued no credentials for a table',
+      )
     const hint = 'An administrator can find the cause with bayou doctor or in the broker log.'
     throw new ApiError(503, 'NO_TABLE_CREDENTIALS', 'the object store did not issue credentials for the table', hint)
   }

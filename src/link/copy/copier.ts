@@ -132,7 +132,8 @@ export class Copier implements FetcherOwner {
           ),
         { signal: scope.signal },
       )
-      if (outcome.kind === 'appended' && outcome.changes.length > 0) log.error({ topic, reason }, 'a mirror has stopped')
+      if (outcome.kind === 'appended' && outcome.changes.length > 0)
+        log.error({ topic, reason, advice: 'Run bayou link status.' }, 'a mirror has stopped')
     }
     void scope.attempt(append, err => log.warn({ err }, 'a background task failed and will be tried again'))
   }

@@ -109,6 +109,6 @@ export class SchemaSync {
     await journal.append(state => copying(state).map(topic => mirrorSet(topic, { state: 'stopped', reason, cause: 'schema-conflict' })), {
       signal: scope.signal,
     })
-    log.error({ reason }, 'a mirror has stopped')
+    log.error({ reason, advice: 'Run bayou link status.' }, 'a mirror has stopped')
   }
 }

@@ -151,7 +151,11 @@ export class Syncer {
       const offsets =
         ends instanceof SourceError ? before : ends.reduce((sum, end, i) => sum + Math.max(0, end - (mirror.ends![i] ?? 0)), 0)
       if (offsets > 0) leftBehind.set(name, offsets)
-      if (offsets > 0 && before === 0) log.error({ topic: name, offsets }, 'the source of a promoted topic has records that are not here')
+      if (offsets > 0 && before === 0)
+        log.error(
+          { topic: name, offsets, advice: 'Move their producer to this cluster, and copy these records.' },
+          'the source of a promoted topic has records that are not here',
+        )
     }
     this.#leftBehind = leftBehind
   }

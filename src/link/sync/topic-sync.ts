@@ -69,7 +69,11 @@ export async function syncTopics(
       ...(reason !== '' && { reason, cause: 'missing-records' as const }),
     }
     const outcome = await topics.create({ name, partitions: partitions.length, replicationFactor: -1, configs: copied, mirror })
-    if (outcome.kind !== 'error' && deleted.has(name)) log.warn({ topic: name }, 'a link copies a deleted mirror anew')
+    if (outcome.kind !== 'error' && deleted.has(name))
+      log.warn(
+        { topic: name, advice: `To be rid of it, first add !${name} to the link's --topics.` },
+        'a link copies a deleted mirror anew',
+      )
     return outcome
   }
   const update = async ({ name, partitions, configs: own }: LinkedTopic): Promise<TopicOutcome | null> => {

@@ -67,7 +67,8 @@ export const keyCompactionJob: MaintenanceJob = {
     })
     const [example] = skipped
     const message = 'compaction by key cannot rewrite files of another program; their rows and all tombstones stay'
-    if (example !== undefined) deps.observer.warn(shard.name, message, { files: skipped.size, example })
+    if (example !== undefined)
+      deps.observer.warn(shard.name, message, { files: skipped.size, example, advice: 'Rewrite the files with that program.' })
     return done
   },
 }

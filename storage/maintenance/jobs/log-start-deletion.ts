@@ -147,7 +147,7 @@ async function* carryOut(
       damages.push(err)
       return
     }
-    observer.warn(shard.name, message, { path: file.path, err })
+    observer.warn(shard.name, message, { path: file.path, err, advice: 'Delete the rows with another program.' })
     shard.table.noteIncident(message, { path: file.path, err })
   }
   for (let at = 0, removed = whole; at < cut.length || removed.length > 0; removed = []) {

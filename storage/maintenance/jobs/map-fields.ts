@@ -119,7 +119,11 @@ async function* complete(
     return yield { rewrites: [{ files: [file], rows: { kind: 'completed', mapLeaves } }] }
   } catch (err) {
     if (!isLasting(err) && !(err instanceof DamagedFileError)) throw err
-    deps.observer.warn(shard.name, 'a file cannot get the new fields of a map; queries of delta-rs may fail', { path: file.path, err })
+    deps.observer.warn(shard.name, 'a file cannot get the new fields of a map; queries of delta-rs may fail', {
+      path: file.path,
+      err,
+      advice: 'Rewrite it with Spark, or use another reader.',
+    })
     if (err instanceof DamagedFileError) return null
     const text = `a new map field cannot be added to the file ${file.path}, ${BREAKS}; rewrite it with Spark, or use another reader`
     tell(shard.table, 'map of a file', { severity: 'warning', text }, () => shard.table.snapshot.hasFile(file.path))

@@ -166,6 +166,7 @@ async function refillGaps(
     shard.table.report('records are lost: another program deleted their data files, and the write-ahead log no longer has them', {
       files: lost.size,
       paths: [...lost].slice(0, NAMED_MAX),
+      advice: 'See "Lost objects" in docs/DISASTER-RECOVERY.md.',
     })
 }
 
@@ -246,6 +247,7 @@ async function replace(shard: RepairedShard, refills: readonly Refill[], deps: R
     topic: shard.name,
     files: missing.size,
     records: files.reduce((sum, { rows }) => sum + rows, 0),
+    advice: 'Never run VACUUM with zero retention.',
   })
 }
 
