@@ -194,6 +194,7 @@ simulated(
       files: third.engine.shard(topic)!.table.snapshot.fileCount,
       missing: [`partition 0: 0 to ${oldest!.last}`],
       mayLack: 'rows that other programs have written, and one of two files whose offsets interleave',
+      advice: 'See "Lost objects" in docs/DISASTER-RECOVERY.md.',
     })
     assert.match(third.engine.shard(topic)!.table.incidents[0]!.text, /^the table of a topic was removed .*missing: .*mayLack: rows/)
   },
