@@ -61,6 +61,24 @@ describe('the console of three brokers', needsBrowser, () => {
     await sees(page, 'skip 750.')
   })
 
+  test('old records are no lag of a group that began at the end, but of one that is paused at the start', async t => {
+    await fill('archive', 2, [...many(30, 0), ...many(20, 1)])
+    await fill('backlog', 1, many(7))
+    const kafka = new Kafka({ brokers: [cluster.brokers[1]!.address], logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
+    for (const [topic, fromBeginning] of Object.entries({ backlog: true, archive: false })) {
+      const consumer = kafka.consumer({ groupId: `of-${topic}`, maxWaitTimeInMs: 100 })
+      t.after(() => consumer.disconnect())
+      await consumer.subscribe({ topic, fromBeginning })
+      if (fromBeginning) consumer.on(consumer.events.GROUP_JOIN, () => consumer.pause([{ topic }]))
+      await consumer.run({ eachMessage: async () => {} })
+    }
+    const page = await visit(t, 'groups/of-archive')
+    await sees(page.locator('.stat', { hasText: /^Lag.*Unconsumed records/ }), /^0$/)
+    assert.equal(await page.locator('.notice').count(), 0)
+    await page.goto(`${url}/#/groups/of-backlog`)
+    await sees(page.locator('.stat', { hasText: 'with no committed offset' }), /^7$/)
+  })
+
   test('a reset sets the offsets of its preview, or shows a new one', async t => {
     await fill('jobs', 2, [...many(100, 0), ...many(50, 1)])
     await api.call('POST /groups/:group/reset', { group: 'workers', topic: 'jobs', partitions: [0], to: { offset: 20 } })
