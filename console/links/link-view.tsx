@@ -1,9 +1,9 @@
 import { ArrowUpFromLine, Cable, Pause, Play, RotateCw, Trash2 } from 'lucide-react'
 import type { ReactNode } from 'react'
-import { readinessText } from '../../src/http/api/contract/link-texts.ts'
+import { promotionWarnings, readinessText } from '../../src/http/api/contract/link-texts.ts'
 import type { LinkStatus } from '../../src/http/api/contract/links.ts'
 import { api, useApi } from '../lib/api.ts'
-import { ago, count, plural, sentence } from '../lib/format.ts'
+import { ago, count, sentence } from '../lib/format.ts'
 import { href } from '../lib/router.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
@@ -12,6 +12,7 @@ import { Checkbox } from '../ui/fields.tsx'
 import type { Values } from '../ui/fields.tsx'
 import { Badge, Card, Page } from '../ui/layout.tsx'
 import { Empty, Loaded, Notice } from '../ui/states.tsx'
+import type { Outcome } from '../ui/toasts.tsx'
 import { LinkBadge } from './links-view.tsx'
 
 interface OfMirror {
@@ -140,15 +141,10 @@ export function LinkView({ name }: { name: string }): ReactNode {
 }
 
 function Promote({ link, topic }: OfMirror): ReactNode {
-  const promote = async (values: Values): Promise<string> => {
+  const promote = async (values: Values): Promise<Outcome> => {
     const force = values.optional('force') !== undefined
-    const [promoted] = (await api.call('POST /links/:link/promote', { link, topics: [topic], force })).topics
-    const cut = promoted?.mayCutTransactions === true ? '. Its most recent transactions may have been copied only partially' : ''
-    if (promoted?.isSourceKnown === false)
-      return `Promoted ${topic}. The source cluster did not respond, so its latest records may be missing${cut}`
-    return promoted?.missing
-      ? `Promoted ${topic}, which is missing ${plural(promoted.missing, 'offset')} from the source${cut}`
-      : `Promoted ${topic}`
+    const { topics } = await api.call('POST /links/:link/promote', { link, topics: [topic], force })
+    return { title: `Promoted ${topic}`, warnings: topics.flatMap(promotionWarnings) }
   }
   const description = 'The mirror becomes a regular topic. Its clients cannot switch back to the source cluster afterwards.'
   return (
@@ -206,13 +202,11 @@ function SetPaused({ link, paused }: { link: string; paused: boolean }): ReactNo
 }
 
 function DeleteLink({ link }: { link: string }): ReactNode {
-  const remove = async (values: Values): Promise<string> => {
+  const remove = async (values: Values): Promise<Outcome> => {
     const { promoted } = await api.call('DELETE /links/:link', { link, force: values.optional('force') !== undefined })
     location.hash = href(['links'])
-    const lacking = promoted.filter(({ missing, isSourceKnown }) => missing > 0 || !isSourceKnown).length
-    return lacking === 0
-      ? `Deleted ${link}`
-      : `Deleted ${link}. ${plural(lacking, 'topic')} may be missing the latest records from the source`
+    const warnings = promoted.flatMap(topic => promotionWarnings(topic).map(warning => `Topic ${topic.name}: ${warning}`))
+    return { title: `Deleted ${link}`, warnings }
   }
   return (
     <FormDialog

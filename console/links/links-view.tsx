@@ -72,7 +72,7 @@ export function LinkBadge({ link }: { link: LinkStatus }): ReactNode {
 function CreateLink(): ReactNode {
   const create = async (values: Values): Promise<string> => {
     const { name } = await api.call('POST /links', {
-      name: values.text('name').trim(),
+      name: values.text('name'),
       bootstrap: values.text('bootstrap'),
       topics: values.optional('topics'),
       applications: values

@@ -10,7 +10,6 @@ import { navigate } from '../lib/router.ts'
 import { DialogButton, FormDialog } from '../ui/dialogs.tsx'
 import { SelectField, TextArea, TextField } from '../ui/fields.tsx'
 import type { Values } from '../ui/fields.tsx'
-import type { Outcome } from '../ui/toasts.tsx'
 import { typeNames } from './names.ts'
 
 interface Proposal {
@@ -49,7 +48,7 @@ function RegisterSchema({ subject, type }: Proposal): ReactNode {
 }
 
 /** Uses Confluent's REST API, whose errors have another form than those of /api/v1. */
-async function register(values: Values): Promise<Outcome> {
+async function register(values: Values): Promise<string> {
   const subject = values.text('subject')
   if (/^\.\.?$/.test(subject)) throw new Error(`The subject name "${subject}" cannot be used in a URL. Choose another name.`)
   const saved = savedVersionIn(values.text('schema'))
@@ -68,12 +67,12 @@ async function register(values: Values): Promise<Outcome> {
   })
   const text = await response.text()
   if (!response.ok && !text.startsWith('{"error_code"')) throw errorOf(response.status, text)
-  const answer = JSON.parse(text) as { id: number; version: number; warnings?: string[]; error_code: number; message: string }
+  const answer = JSON.parse(text) as { id: number; version: number; error_code: number; message: string }
   if (!response.ok) throw new ApiError(response.status, String(answer.error_code), answer.message)
   if (known.includes(answer.version))
     throw new Error(`This schema is already version ${answer.version} of ${subject}. Nothing was changed.`)
   navigate(['schemas', subject])
-  return { title: `Registered version ${answer.version}, with schema id ${answer.id}`, warnings: answer.warnings }
+  return `Registered version ${answer.version}, with schema id ${answer.id}`
 }
 
 async function versionsOf(subject: string): Promise<number[]> {

@@ -122,7 +122,7 @@ function CreateAcls(): ReactNode {
       host: values.optional('host'),
       permission: values.text('permission') as AclBinding['permission'],
       resourceType,
-      resourceName: values.optional('resource') ?? 'kafka-cluster',
+      resourceName: resourceType === 'CLUSTER' ? 'kafka-cluster' : values.text('resource'),
       patternType: values.optional('pattern') as AclBinding['patternType'] | undefined,
     }
     const acls = values.all('operation').map(operation => ({ ...common, operation: operation as AclBinding['operation'] }))

@@ -3,7 +3,7 @@ import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import type { LinkStatus } from '../http/api/contract/links.ts'
 import type { Input, Output } from '../http/api/contract/routes.ts'
-import { readinessText } from '../http/api/contract/link-texts.ts'
+import { promotionWarnings, readinessText } from '../http/api/contract/link-texts.ts'
 import { printAcls } from './acls.ts'
 import { wholeNumber } from './arguments.ts'
 import { exitCodes } from './exit-codes.ts'
@@ -266,10 +266,8 @@ async function promote(
   })
 }
 
-function promotedText({ name, missing, isSourceKnown, mayCutTransactions }: Output<'POST /links/:link/promote'>['topics'][number]): string {
-  const lacks = missing > 0 ? ` It is missing ${counted(missing, 'offset')} from the source.` : ''
-  const unknown = isSourceKnown ? '' : ' The source did not respond, so any records written to it since the last fetch are missing.'
-  return `Promoted ${name}.${lacks}${unknown}${mayCutTransactions ? ' Its last transactions may be incomplete.' : ''}`
+function promotedText(topic: Output<'POST /links/:link/promote'>['topics'][number]): string {
+  return [`Promoted ${topic.name}.`, ...promotionWarnings(topic)].join(' ')
 }
 
 async function remove({ api, terminal, show, confirm }: Session, { force }: { force?: boolean }, name: string): Promise<void> {

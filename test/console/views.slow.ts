@@ -467,8 +467,11 @@ describe('the console', needsBrowser, () => {
     await link(page, 'ACLs').click()
     await button(page, 'Create ACLs').click()
     await field(page, 'Principal').fill(`User:${markup}`)
-    await field(page, 'Name').fill('orders')
+    await field(page, 'Name').fill(' ')
     await field(page, 'WRITE').check()
+    await button(page.locator('.dialog'), 'Create').click()
+    await sees(page.getByRole('alert'), /name/i)
+    await field(page, 'Name').fill('orders ')
     await submit(page, 'Create')
     const { acls } = await api.call('GET /acls', {})
     assert.deepEqual(
@@ -486,7 +489,7 @@ describe('the console', needsBrowser, () => {
     await removes('Quotas', 'Delete quota', 'No quotas')
   })
 
-  test('a link is created, paused and deleted, and its mirror is promoted', async t => {
+  test('a link is created, paused and deleted; the warning of a forced promotion stays', async t => {
     const source = await startTestBroker({ store: 'memory:' })
     t.after(() => source.kill())
     await httpClient({ url: source.http }).call('POST /topics', { name: 'elsewhere', partitions: 1 })
@@ -501,6 +504,7 @@ describe('the console', needsBrowser, () => {
     await button(page, 'Pause').click()
     await submit(page, 'Pause link')
     await sees(rowsOf(page, 'Mirrors'), 'paused')
+    await source.kill()
     await button(page, 'Promote elsewhere').click()
     await field(page, /Force: promote even if the source/).check()
     await field(page, /to confirm/).fill('elsewhere')
@@ -510,5 +514,7 @@ describe('the console', needsBrowser, () => {
     await field(page, /to confirm/).fill('old')
     await submit(page, 'Delete link')
     await sees(page, 'No links yet')
+    await page.locator('.toast', { hasText: 'Deleted old' }).waitFor({ state: 'detached' })
+    assert.match(await page.locator('.toast.warning').innerText(), /^Promoted elsewhere\nThe source did not respond/)
   })
 })
