@@ -250,11 +250,12 @@ scene('a receipt names a topic that got another name during the erasure, and one
   assert.match(notReached, /Rows of letters that were left when its name was mails/)
 })
 
-scene('a receipt names a topic that was derived from a named one after the erasure above that had ended', async site => {
+scene('a receipt names a topic that was derived from a named one after the erasure above that had ended', async (site, run) => {
   await site.derive('below', 'mails')
   await site.call('PATCH', '/topics/mails/configs', { configs: { 'cleanup.policy': 'compact' } })
   const erased = site.erase('users')
-  await site.until('/topics/below/erasures', ({ erasures }) => erasures[0]?.step === 'lanes')
+  // The growing pauses of `until` would miss this step.
+  while (!/lanes|done/.test((await site.call('GET', '/topics/below/erasures')).erasures[0]?.step)) await run.sleep(500)
   // The erasure in this topic begins later, and so keeps that in users running.
   await site.derive('slow', 'users')
   await site.until('/topics/mails/erasures', ({ erasures }) => erasures[0].step === 'done')

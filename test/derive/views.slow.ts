@@ -19,7 +19,7 @@ test('names and masks in queries', async t => {
   const lostMaskOf = async (sql: string) => {
     const sources = ['t', 'u'].map(name => ({ paths: [[name]], fields }))
     const plan = await job.derive('compile', { sql, sources, copiesParts: true })
-    return (await job.derive('review', { sql, columns: plan.columns, sources: plan.sources })).lostMask
+    return (await job.derive('review', { sql, plan })).lostMask
   }
   const fields = (await query('SELECT *, 1 AS one FROM t')).plan.sources[0].named
   const rowOf = async (sql: string) => {
@@ -145,7 +145,7 @@ test('definitions of views', async t => {
 
   await t.test('an earlier plan with a misread name or a lost mask stops', async () => {
     const masked = (select: string) => `SELECT ${select} FROM (SELECT id, NULL AS key FROM t)`
-    const earlier = { misread: overOne('"1 + sum"'), unmasked: masked('id'), plain: 'SELECT key, headers, "id" FROM t' }
+    const earlier = { misread: overOne('"1 + sum"'), unmasked: masked('id'), plain: 'SELECT key, NULL AS headers, "id" FROM t' }
     for (const [name, sql] of Object.entries(earlier)) {
       await derive(name, name === 'plain' ? sql : 'SELECT id FROM t', { from: 'latest' })
       await setEarlier(name, sql)

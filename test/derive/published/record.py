@@ -3,7 +3,7 @@
 The schemas are those of OpenTelemetry, GTFS Realtime, Google Cloud Events and Apache Avro (all Apache License 2.0), and descriptor.proto
 of Protobuf (BSD 3-Clause). The messages are made up, except that the descriptors are those of these schemas.
 
-    pip install opentelemetry-proto==1.46.2 gtfs-realtime-bindings==3.0.0 google-events==0.14.0 avro==1.12.2
+    pip install opentelemetry-proto==1.46.2 gtfs-realtime-bindings==3.0.0 google-events==0.14.0 googleapis-common-protos avro==1.12.2
     python test/derive/published/record.py
 """
 import base64, io, json, pathlib, random, struct
@@ -35,7 +35,8 @@ def member(message, field):
     if field.message_type and field.message_type.GetOptions().map_entry:
         return {key: item(field.message_type.fields[1], value[key]) for key in value}
     if field.is_repeated: return [item(field, one) for one in value]
-    return None if field.has_presence and not message.HasField(field.name) else item(field, value)
+    is_null = field.has_presence and not message.HasField(field.name) and (not field.has_default_value or field.containing_oneof)
+    return None if is_null else item(field, value)
 
 
 def item(field, value):

@@ -140,7 +140,7 @@ export const misplacedRows: Scene<null> = {
   },
   async goOn({ main }) {
     assert.deepEqual(await sums(main), { rows: [[20, 8]], warning: '' })
-    assert.deepEqual((await main.sql('SELECT count(value)::INT FROM sales')).rows, [[0]])
+    await main.expectTable('topics/sales', 'SELECT count(value) FROM {}', [[0]])
     await sell(main, 1)
     await sell(main, 0)
     assert.deepEqual([await sums(main), (await main.derived('cards')).length], [{ rows: [[40, 16]], warning: '' }, 3])
