@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Job } from '../../src/sql/job.ts'
 import { apiOf, clusterOf, create, send } from '../derive/support.ts'
+import { patiently } from '../support/broker.ts'
 
 const bytes = { 'bayou.value.format': 'bytes' }
 
@@ -58,6 +59,18 @@ test('JSON in a topic of bytes', async t => {
     assert.deepEqual(await rows(`SELECT ${types} FROM shapes LIMIT 1`), [
       ['STRUCT(model VARCHAR)', 'STRUCT(dock BIGINT)[]', 'JSON', 'JSON'],
     ])
+  })
+
+  await t.test('the names and kinds in deleted rows are forgotten', async () => {
+    const typeOf = async (name: string) => (await rows(`SELECT any_value(typeof(${name})) FROM likes`))[0]![0]
+    const types = async () => [await typeOf('users'), await typeOf('n')]
+    await create(api, 'likes', [{ users: { alice: 1 }, n: 'none' }], bytes)
+    await types()
+    await send(api, 'likes', [{ users: { bob: 1 }, n: 1 }])
+    assert.deepEqual(await types(), ['STRUCT(alice BIGINT, bob BIGINT)', 'JSON'])
+    await api.call('DELETE /topics/:topic/records', { topic: 'likes', before: 1 })
+    await patiently('the deletion', async () => (await api.call('GET /topics/:topic/table', { topic: 'likes' })).rows === 1 || null)
+    assert.deepEqual(await types(), ['STRUCT(bob BIGINT)', 'BIGINT'])
   })
 
   await t.test('an object with ids as keys stays JSON', async () => {

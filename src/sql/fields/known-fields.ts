@@ -40,8 +40,11 @@ export class KnownFields {
   async recall(examine: (filter: string) => Promise<readonly JsonColumn[] | null>): Promise<readonly JsonColumn[] | null> {
     const known = this.#key === null ? undefined : entries.get(this.#key)
     if (known === undefined) return null
-    const added = this.#view.table.files.flatMap((file, index) => (known.files.has(idOf(file)) ? [] : index))
-    if (added.length > NEW_FILES_MAX) return null
+    const { files } = this.#view.table
+    const added = files.flatMap((file, index) => (known.files.has(idOf(file)) ? [] : index))
+    // The members of a struct, or the mixed kinds of a field, may be those of rows that were deleted or erased.
+    const isStale = files.length - added.length < known.files.size && !known.columns.every(isScalar)
+    if (isStale || added.length > NEW_FILES_MAX) return null
     const found = added.length === 0 ? [] : await examine(`${fileColumn} IN (${added.join(', ')})`)
     if (found === null || !holds(known.columns, found)) return null
     this.remember(known.columns)
@@ -54,6 +57,10 @@ export class KnownFields {
     entries.set(this.#key, { columns, files: new Set(this.#view.table.files.map(idOf)) })
     if (entries.size > ENTRIES_MAX) entries.delete(entries.keys().next().value!)
   }
+}
+
+function isScalar({ structure }: JsonColumn): boolean {
+  return typeof structure === 'string' && structure !== 'JSON'
 }
 
 function idOf({ key, deletionVector }: TableFile): string {
