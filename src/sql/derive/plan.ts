@@ -135,6 +135,8 @@ export interface Compiled {
   readonly computed?: readonly number[]
   /** Each record yields one row of copies, so the statement need not run. */
   readonly onlyCopies?: true
+  /** Each row has the value of its record, which no expression reads. The statement then needs only an empty one. */
+  readonly passesValue?: true
   /** The result columns of the query. */
   readonly columns: readonly { readonly name: string; readonly type: string }[]
   /** The parts of a record that the query sets. The others are those of the source record. */

@@ -181,6 +181,7 @@ async function statementOf(connection: DuckDBConnection, bound: Bound, copiesPar
     probe: probes.length === 0 ? null : probes.join(' UNION ALL '),
     ...(hasMembers && { members: parts.members.map(({ field }) => field), computed }),
     ...(onlyCopies && { onlyCopies }),
+    ...(rewriter.passesValue && { passesValue: true }),
     columns: outputs.map(({ name, type }) => ({ name, type: type.alias ?? type.toString() })),
     sets: { key: key !== null || lacksKey, timestamp: parts.timestamp !== null, headers: headers !== null || omits.includes('headers') },
     ...(omits.length > 0 && { omits }),

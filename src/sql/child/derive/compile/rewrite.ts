@@ -52,6 +52,8 @@ export class Rewriter {
   readonly passesTruncates: boolean
   /** Whether each select is `SELECT * FROM topic`, with at most a WHERE. */
   readonly isBare: boolean
+  /** Whether the query is bare, and no condition reads the value. */
+  readonly passesValue: boolean
   /**
    * The parts of the record that all SELECTs so far pass on as they are, each with the select-list positions at which the parts of unions
    * have it.
@@ -81,6 +83,7 @@ export class Rewriter {
     this.passesTruncates = readsChanges && !tested.has('value') && !tested.has('op') && keepsOp(query)
     if (this.passesTruncates) passTruncates(query)
     this.isBare = this.#isBare(query)
+    this.passesValue = this.isBare && !spelled.has('value')
     if (this.isBare) for (const select of selectsOf(query)) select.select_list = [column('value')]
     this.passed = new PassedFields(query, {
       uses: this.uses,

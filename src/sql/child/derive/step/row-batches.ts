@@ -116,7 +116,7 @@ export class RowBatches {
       const derived = (this.#derived[at] ??= new Derived())
       const failure = this.#fill(derived, record, all.rowsOf(number), leaves ? NO_ROW : all.firsts[number]! + at)
       if (failure !== null) return failure
-      if ((bytes += derived.bytes) > BYTES_MAX && count > 1) return 'size'
+      if ((bytes += derived.bytes) > BYTES_MAX && (count > 1 || plan.passesValue)) return 'size'
       const isLarge = BATCH_HEADER_SIZE + derived.bytes > this.#step.target.batchBytesMax
       derived.batch = isLarge ? this.#alone(derived, record, partition) : null
       if (isLarge && derived.batch === null) return 'size'
@@ -149,6 +149,7 @@ export class RowBatches {
     const { plan, target } = this.#step
     const { key, value } = derived
     if (record.valueStart < 0 || row === NO_ROW) value.set(null)
+    else if (plan.passesValue) value.set(record.bytes, record.valueStart, record.valueEnd)
     else {
       value.setFrom(rows.values, row)
       if (rows.values.isText && isBadJson(value)) return 'json'

@@ -19,7 +19,7 @@ import { changesFor, neededOf, withChanges } from './other-types.ts'
 import type { Change, Misfit } from './other-types.ts'
 import { groupsOf, relationWith } from '../readings.ts'
 import type { Readings } from '../readings.ts'
-import { over, relationOf } from '../relations.ts'
+import { columnsOf, over, relationOf } from '../relations.ts'
 import { RowsByRecord } from './rows.ts'
 import { runRows } from './run-rows.ts'
 import { unspelledIn } from '../typed-fields.ts'
@@ -57,8 +57,11 @@ const SEARCH_MS = 500
 /** So many variants always run. Otherwise a large step with a few odd records would discard nearly all its work, and so would the next. */
 const VARIANTS_MIN = 16
 const [TRIAL_MS, EXPLAINED_MAX] = [10_000, 100]
-/** Cutting a shorter message down to the named fields costs more than it saves, so that is done only if it does not fit as it is. */
-const WHOLE_BYTES_MAX = 256
+/**
+ * Cutting a message down to the named fields costs more than it saves if it has few others. So a message within these sizes is cut only if
+ * it does not fit as it is.
+ */
+const [WHOLE_BYTES_MAX, WHOLE_BYTES_PER_COLUMN] = [256, 48]
 
 export class Variants {
   readonly outcome: Outcome
@@ -102,7 +105,8 @@ export class Variants {
     }
     const all = Array.from({ length: records.count }, (_, row) => row)
     const rows = outcome.faults.size === 0 ? all : all.filter(row => !outcome.faults.has(row))
-    this.#waiting.push({ changes: [], rows, wholeBytesMax: isParsed || unspelledIn(shape.fields).size > 0 ? 0 : WHOLE_BYTES_MAX })
+    const wholeBytes = Math.min(WHOLE_BYTES_MAX, WHOLE_BYTES_PER_COLUMN * columnsOf(shape.fields).length)
+    this.#waiting.push({ changes: [], rows, wholeBytesMax: isParsed || unspelledIn(shape.fields).size > 0 ? 0 : wholeBytes })
     const untilMs = performance.now() + (explains ? TRIAL_MS : SEARCH_MS)
     for (const [at, variant] of this.#waiting.entries()) {
       const first = variant.rows[0] ?? Infinity
@@ -117,7 +121,15 @@ export class Variants {
     const [connection, { plan, explains }, { outcome }, { changes, rows }] = [this.#connection, this.#step, this, variant]
     const [shape, file] = [{ ...this.#query.shape, fields: withChanges(this.#query, changes) }, nextFile()]
     const options = withoutHints(this.#options, changes)
-    const found = await typeRecords(connection, { ...variant, records: this.#records, documents: this.#documents, shape, options, file })
+    const found = await typeRecords(connection, {
+      ...variant,
+      records: this.#records,
+      documents: this.#documents,
+      shape,
+      options,
+      file,
+      passesValue: plan.passesValue,
+    })
     if (found.wanted.length > 0) return found.wanted
     this.#texts?.writeBeside(file, rows)
     const filter = rowFilterOf(connection, shape, statement => this.#over(relationWith(shape, literal(file)), statement))
