@@ -76,6 +76,8 @@ const NOTES_PATH = 'new notes.parquet'
 /** Files that are rewritten together with the changes to their keys, into one file or several of equal size. */
 interface Group extends Omit<FileChanges, 'file'> {
   readonly files: TableFile[]
+  /** Files whose rows have about the size of the new ones, if not `files`. */
+  readonly like?: readonly TableFile[]
 }
 
 export async function upsertStep(parts: UpsertStepParts): Promise<UpsertedStep | { readonly restartsWith: Partial<Facts> }> {
@@ -108,6 +110,8 @@ export async function upsertStep(parts: UpsertStepParts): Promise<UpsertedStep |
   const stays = outlasting(stored.facts, folded.facts)
   const due = read.changesStored ? stored.files : stays === 'true' ? [] : await copies.withOthersThan(stays)
   const groups = groupsOf(stored.files, folded.files, new Set(due), parts.fileRows)
+  for (const [at, group] of groups.entries())
+    if (due.length === 0 && (await isAppended(parts, group, copies))) groups[at] = { ...group, files: [], like: group.files }
   const retired = read.columns.filter(({ value }) => value === null).map(({ field }) => field.name)
   const written = await writeGroups(parts, groups, { read, copies, stays })
   await job.changes('forget', { id: ID })
@@ -149,6 +153,21 @@ function groupsOf(files: readonly TableFile[], changes: readonly FileChanges[], 
   return groups
 }
 
+/** Whether a file can stay as it is, because its changes are new rows that follow its last key and fill files of their own. */
+async function isAppended({ job, fileRows }: UpsertStepParts, group: Group, copies: Copies): Promise<boolean> {
+  const { files, growth } = group
+  if (files.length !== 1 || growth < SMALL_SHARE * fileRows || files[0]!.records! + growth <= fileRows) return false
+  const [last, first] = [
+    `SELECT max(${keyColumn.name}) FROM ${await copies.rowsOf(files)}`,
+    `SELECT min(${keyColumn.name}) FROM ${changesOf(group)}`,
+  ]
+  return (await job.select(`SELECT 1 WHERE (${last}) < (${first})`, 1)).rowCount > 0
+}
+
+function changesOf({ first, end }: Group): string {
+  return `(FROM ${changedOf(ID)} WHERE ${rankColumn} >= ${Math.min(first, end)} AND ${rankColumn} < ${end})`
+}
+
 async function writeGroups(
   { job, env, source, step, location, compression, fileRows, adding }: UpsertStepParts,
   groups: readonly Group[],
@@ -161,16 +180,16 @@ async function writeGroups(
   // Each file is uploaded while the next ones are written.
   let storing: Promise<unknown> = Promise.resolve()
   try {
-    for (const { files, first, end, growth } of groups) {
-      const changed = `(FROM ${changedOf(ID)} WHERE ${rankColumn} >= ${Math.min(first, end)} AND ${rankColumn} < ${end})`
-      const parts = [`(SELECT ${names} FROM ${changed} WHERE NOT ${goneColumn} ORDER BY ${rankColumn})`]
-      const values = `${read.columns.map(storedValue).join(', ')}, ${namesOf(storedColumns)}`
-      if (files.length > 0)
-        parts.unshift(`SELECT ${values} FROM ${await copies.rowsOf(files)} ANTI JOIN ${changed} USING (${keyColumn.name})`)
+    for (const group of groups) {
+      const { files, growth, like = files.length > 0 ? files : step.files } = group
       const rows = sumOf(files, 'records') + growth
-      const like = files.length > 0 ? files : step.files
       const bytes = (rows * sumOf(like, 'objectBytes')) / Math.max(1, sumOf(like, 'records'))
       const pieces = Math.max(1, Math.ceil(Math.max(rows / fileRows, Math.min(rows, bytes / FILE_BYTES))))
+      // Several pieces are each sorted when they are written.
+      const parts = [`(SELECT ${names} FROM ${changesOf(group)} WHERE NOT ${goneColumn}${pieces > 1 ? '' : ` ORDER BY ${rankColumn}`})`]
+      const values = `${read.columns.map(storedValue).join(', ')}, ${namesOf(storedColumns)}`
+      if (files.length > 0)
+        parts.unshift(`SELECT ${values} FROM ${await copies.rowsOf(files)} ANTI JOIN ${changesOf(group)} USING (${keyColumn.name})`)
       const all = `(FROM (${parts.join(' UNION ALL ')}) WHERE ${stays})`
       const written = await job.changes('write', { rows: all, columns, lost, pieces, compression })
       await copies.free(files)

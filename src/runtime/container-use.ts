@@ -98,10 +98,10 @@ function withAncestors(path: string): string[] {
   return dirname(path) === path ? [path] : [path, ...withAncestors(dirname(path))]
 }
 
-/** The memory of a process without the files that it shares with others. 0 if it has ended, or the system is not Linux. */
-export function processUse(pid: number): number {
+/** The memory of a process: `RssAnon` leaves out the files that it shares with others. 0 if it has ended, or the system is not Linux. */
+export function processUse(pid: number, field: 'RssAnon' | 'VmRSS' = 'RssAnon'): number {
   const status = textOf(`/proc/${pid}/status`)
-  return Number((/^RssAnon:\s*(\d+)/m.exec(status) ?? /^VmRSS:\s*(\d+)/m.exec(status))?.[1] ?? 0) * 1024
+  return Number((new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(status) ?? /^VmRSS:\s*(\d+)/m.exec(status))?.[1] ?? 0) * 1024
 }
 
 /** Empty if the system has no such file. The kernel makes these files in memory, so a read does not wait. */

@@ -93,3 +93,18 @@ test('scattered keys do not rewrite the table in each step, and their changes co
   const expected = [...rows].reduce((sum, [id, [n, body]]) => sum + (id % 1000) * n * Number(body.slice(5)), 0)
   await expectRows('scattered', 'count(*), sum(id % 1000 * n * body[6:]::BIGINT)::DOUBLE', [[rows.size, expected]])
 })
+
+test('ascending keys are written once, also if a step changes the last file', async () => {
+  await cluster.createTopic('ascending', leader!, 1, { 'bayou.value.format': 'auto' })
+  const ids = Array.from({ length: 1600 }, (_, at) => (at === 800 ? 1799 : 1000 + at))
+  await client.produce(
+    'ascending',
+    0,
+    ids.map((id, n) => record(`k${id}`, JSON.stringify({ id, n }))),
+  )
+  await sql('SELECT count(*) FROM ascending')
+  const copies = await build('ascending')
+  assert.ok(copies < 1.2, `the table was written ${copies} times`)
+  await alterTopic(client.raw, { name: 'ascending' }, 'bayou.current.table', 'true')
+  await expectRows('ascending', 'count(*), count(DISTINCT id), max(n) FILTER (id = 1799)', [[1599, 1599, 800]])
+})

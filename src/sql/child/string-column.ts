@@ -8,7 +8,7 @@ import type { Vector } from './duckdb.ts'
  * The layout of `duckdb_string_t` (duckdb.h): a length of 32 bits, then either the bytes of a short value, or a prefix of four bytes and a
  * pointer of 64 bits.
  */
-const [ENTRY_BYTES, INLINE_AT, INLINE_MAX] = [16, 4, 12]
+export const [ENTRY_BYTES, INLINE_AT, INLINE_MAX] = [16, 4, 12]
 const NO_BYTES = new Uint8Array(0)
 
 /** One column of a chunk. A column of another type must be the constant NULL. */

@@ -26,6 +26,7 @@ import { namesOf, noteColumns, placeColumn, rangeColumn, rankColumn, storedColum
 import { identifier, literal } from '../../sql-text.ts'
 import { localReader } from './local-reader.ts'
 import { Plan } from './plan.ts'
+import { RowAppender } from './row-appender.ts'
 
 /** The `place` numbers at which notes and stored rows begin. They cannot collide with those of records: a step has far fewer files. */
 const [NOTES, STORED] = [100_000 * FILE_PLACES, 100_001 * FILE_PLACES]
@@ -90,10 +91,11 @@ export class ChangeSet {
     this.#starts = startsOf(keys, fileKeys)
     await this.#createKeys(keys)
     const [leftOut, moves] = [new Set<string>(), { has: false }]
-    for (const { flaws, link, kind } of this.#byKey.values().flatMap(same => same)) {
-      for (const flaw of flaws) if (flaw.startsWith('left:') || flaw.startsWith(NULL)) leftOut.add(flaw.slice(flaw.indexOf(':') + 1))
-      moves.has ||= link !== null && kind !== 'row'
-    }
+    for (const same of this.#byKey)
+      for (const { flaws, link, kind } of same) {
+        for (const flaw of flaws) if (flaw.startsWith('left:') || flaw.startsWith(NULL)) leftOut.add(flaw.slice(flaw.indexOf(':') + 1))
+        moves.has ||= link !== null && kind !== 'row'
+      }
     const touched = [...fileKeys.keys()].filter(file => this.#starts[file]! < this.#starts[file + 1]!)
     const [seen, declared] = [reader.seen(), reader.scales.schemas]
     return { facts: this.#facts, signs, seen, declared, touched, changes: count, leftOut: [...leftOut], hasMoves: moves.has }
@@ -169,14 +171,12 @@ export class ChangeSet {
   }
 
   async #createKeys(keys: readonly string[]): Promise<void> {
-    await this.#connection.run(`CREATE OR REPLACE TABLE ${this.#tables.keys} (${rankColumn} INTEGER, ${keyColumn.name} BLOB)`)
-    const appender = await this.#connection.createAppender(`${this.#input.id} keys`)
-    for (const [rank, key] of keys.entries()) {
-      appender.appendInteger(rank)
-      appender.appendBlob(Buffer.from(key, 'latin1'))
-      appender.endRow()
-    }
-    appender.closeSync()
+    const rows = await RowAppender.create(this.#connection, `${this.#input.id} keys`, { [rankColumn]: 'INTEGER', [keyColumn.name]: 'BLOB' })
+    keys.forEach((key, rank) => {
+      rows.number(rank)
+      rows.text(key)
+    })
+    rows.close()
   }
 
   async #readNotes(key: string, condition: string, take: (change: Change, key: unknown) => void): Promise<void> {

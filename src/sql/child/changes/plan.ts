@@ -3,7 +3,7 @@
  * seeing their values. Each new row has the *rank* of its key among the sorted keys, its *moment* (the numbers that order changes), and the
  * *places* of its values (locators made of file and row number). A row *carries over* a column that it takes from another change.
  */
-import type { DuckDBAppender, DuckDBConnection } from '@duckdb/node-api'
+import type { DuckDBConnection } from '@duckdb/node-api'
 import type { Change } from '../../../../storage/current/change.ts'
 import type { Row } from '../../../../storage/current/fold.ts'
 import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.ts'
@@ -11,18 +11,19 @@ import { WIDTH } from '../../../../storage/current/debezium/moments.ts'
 import { changedOf, flawsColumn, goneColumn, keyColumn, keysOf, momentColumns, namesOf, noteColumns } from '../../changes/columns.ts'
 import { nullAs, placeColumn, rankColumn } from '../../changes/columns.ts'
 import { identifier, typeText } from '../../sql-text.ts'
+import { RowAppender } from './row-appender.ts'
 
 export class Plan {
   readonly #connection: DuckDBConnection
   readonly #id: string
   readonly #hasNotes: boolean
-  readonly #rows: DuckDBAppender
-  readonly #carried: DuckDBAppender
+  readonly #rows: RowAppender
+  readonly #carried: RowAppender
   /** The numbers of the columns that some row carries over. */
   readonly #columns = new Map<string, number>()
   #count = 0
 
-  private constructor(connection: DuckDBConnection, id: string, hasNotes: boolean, [rows, carried]: readonly DuckDBAppender[]) {
+  private constructor(connection: DuckDBConnection, id: string, hasNotes: boolean, [rows, carried]: readonly RowAppender[]) {
     this.#connection = connection
     this.#id = id
     this.#hasNotes = hasNotes
@@ -31,21 +32,18 @@ export class Plan {
   }
 
   static async create(connection: DuckDBConnection, id: string, hasNotes: boolean): Promise<Plan> {
-    const ofNotes = hasNotes ? noteColumns.map(({ name, type }) => `${name} ${typeText(type)}`) : []
-    const columns = [
-      `${rankColumn} INTEGER`,
-      'place DOUBLE',
-      ...momentColumns.map(({ name }) => `${name} DOUBLE`),
-      'flaws VARCHAR',
-      ...ofNotes,
-    ]
-    await connection.run(
-      `CREATE OR REPLACE TABLE ${identifier(`${id} plan`)} (${columns.join(', ')});` +
-        `CREATE OR REPLACE TABLE ${identifier(`${id} carried`)} (line INTEGER, number INTEGER, place DOUBLE)`,
-    )
+    const typed = (columns: readonly DeltaField[]) =>
+      Object.fromEntries(columns.map(({ name, type }) => [name, typeText(type) === 'VARCHAR' ? 'VARCHAR' : 'DOUBLE'] as const))
+    const columns = {
+      [rankColumn]: 'INTEGER',
+      place: 'DOUBLE',
+      ...typed(momentColumns),
+      flaws: 'VARCHAR',
+      ...typed(hasNotes ? noteColumns : []),
+    } as const
     return new Plan(connection, id, hasNotes, [
-      await connection.createAppender(`${id} plan`),
-      await connection.createAppender(`${id} carried`),
+      await RowAppender.create(connection, `${id} plan`, columns),
+      await RowAppender.create(connection, `${id} carried`, { line: 'INTEGER', number: 'INTEGER', place: 'DOUBLE' }),
     ])
   }
 
@@ -55,31 +53,29 @@ export class Plan {
    */
   add(rank: number, change: Change | undefined, row: Row | null, state?: 'deleted' | 'moved' | 'waiting'): void {
     const rows = this.#rows
-    rows.appendInteger(rank)
-    rows.appendDouble(row?.change.place ?? -1)
-    for (let at = 0; at < WIDTH; at++) rows.appendDouble(change?.moment[at] ?? 0)
-    this.#appendText(row === null || row.flaws.length === 0 ? null : JSON.stringify(row.flaws))
+    rows.number(rank)
+    rows.number(row?.change.place ?? -1)
+    for (let at = 0; at < WIDTH; at++) rows.number(change?.moment[at] ?? 0)
+    rows.text(row === null || row.flaws.length === 0 ? null : JSON.stringify(row.flaws))
     if (this.#hasNotes) {
       const mark =
         change?.origin === 'again' ? 'again' : change?.isInsert === true ? 'insert' : change?.isOfSnapshot === true ? 'snapshot' : null
-      for (const text of [state, change?.kind, change?.link, mark]) this.#appendText(state === undefined ? null : (text ?? null))
-      rows.appendDouble(change?.seenMs ?? 0)
+      for (const text of [state, change?.kind, change?.link, mark]) rows.text(state === undefined ? null : (text ?? null))
+      rows.number(change?.seenMs ?? 0)
     }
-    rows.endRow()
     for (const [column, from] of row?.carried ?? []) {
       if (!this.#columns.has(column)) this.#columns.set(column, this.#columns.size)
-      this.#carried.appendInteger(this.#count)
-      this.#carried.appendInteger(this.#columns.get(column)!)
-      this.#carried.appendDouble(from.place)
-      this.#carried.endRow()
+      this.#carried.number(this.#count)
+      this.#carried.number(this.#columns.get(column)!)
+      this.#carried.number(from.place)
     }
     this.#count++
   }
 
   /** Creates the table `changedOf(id)` from the plan. Each of `sources` selects a place and the columns. */
   async gather(columns: readonly DeltaField[], sources: readonly string[]): Promise<void> {
-    this.#rows.closeSync()
-    this.#carried.closeSync()
+    this.#rows.close()
+    this.#carried.close()
     const id = this.#id
     const [plan, carried, donors] = ['plan', 'carried', 'donors'].map(name => identifier(`${id} ${name}`))
     const pool = `(${[`SELECT 0::BIGINT AS ${placeColumn}, ${columns.map(nullAs).join(', ')} WHERE false`, ...sources].join(' UNION ALL ')})`
@@ -110,10 +106,5 @@ export class Plan {
     ]
     const from = `${plan} p JOIN ${keysOf(id)} k ON k.${rankColumn} = p.${rankColumn} LEFT JOIN ${pool} v ON v.${placeColumn} = p.place::BIGINT`
     await this.#connection.run(`CREATE OR REPLACE TABLE ${changedOf(id)} AS SELECT ${list.join(', ')} FROM ${from} ${joins.join(' ')}`)
-  }
-
-  #appendText(text: string | null): void {
-    if (text === null) this.#rows.appendNull()
-    else this.#rows.appendVarchar(text)
   }
 }

@@ -17,7 +17,6 @@ import { localReader } from './local-reader.ts'
 const ROW_GROUP_BYTES = 32 * 1024 * 1024
 /** DuckDB's defaults try dictionaries of up to a fifth of the rows, and take 50 % more time for 7 % fewer bytes. */
 const [DICTIONARY_ENTRIES, ZSTD_LEVEL] = [2000, 1]
-const ALL = '"bayou all rows"'
 
 export async function writeFiles(
   connection: DuckDBConnection,
@@ -39,16 +38,14 @@ export async function writeFiles(
   }
   // Nothing depends on the order within a file. It helps compression, but is not worth a sort for each change.
   if (pieces === 1) return await write(rows, 0)
-  await connection.run(`CREATE OR REPLACE TABLE ${ALL} AS FROM ${rows}`)
   const shares = Array.from({ length: pieces - 1 }, (_, at) => (at + 1) / pieces)
-  const found = await connection.runAndReadAll(`SELECT hex(unnest(quantile_disc(${key}, [${shares.join(', ')}]))) FROM ${ALL}`)
+  const found = await connection.runAndReadAll(`SELECT hex(unnest(quantile_disc(${key}, [${shares.join(', ')}]))) FROM ${rows}`)
   const starts = ['', ...new Set(found.getRows().map(([hex]) => hex as string))]
   const files: WrittenFile[] = []
   for (const [at, start] of starts.entries()) {
     const below = at + 1 < starts.length ? ` AND ${key} < unhex('${starts[at + 1]}')` : ''
-    files.push(...(await write(`${ALL} WHERE ${key} >= unhex('${start}')${below} ORDER BY ${key}`, at)))
+    files.push(...(await write(`${rows} WHERE ${key} >= unhex('${start}')${below} ORDER BY ${key}`, at)))
   }
-  await connection.run(`DROP TABLE ${ALL}`)
   return files
 }
 
