@@ -5,7 +5,7 @@ import { apiAt, startCluster, urlOf } from '../admin/support.ts'
 import { avro, base64, withId } from '../schemas/messages.ts'
 import { RestClient } from '../schemas/support.ts'
 import { eventually } from '../support/broker.ts'
-import { envelope } from './support.ts'
+import { envelope, hasUpserted } from './support.ts'
 
 const url = urlOf((await startCluster(1)).brokers[0]!)
 const api = apiAt(url)
@@ -47,8 +47,7 @@ test('each finding names its topic, its columns and the setting that helps', asy
     await api.call('POST /topics', { name: topic, partitions: 1, configs })
     await api.call('POST /topics/:topic/records', { topic, records })
   }
-  for (const topic of ['renamed', 'kept'])
-    await eventually('the upsert', async () => (await fetch(`${url}/iceberg/v1/namespaces/current/tables/${topic}`)).ok)
+  for (const topic of ['renamed', 'kept']) await eventually('the upsert', () => hasUpserted(url, topic))
   const found = await eventually('all findings', async () => {
     const findings = (await api.call('GET /doctor', {})).findings.filter(one => one.id.startsWith('debezium.'))
     return findings.length >= 20 && Object.fromEntries(findings.map(one => [`${one.id} ${one.subject}`, `${one.message} ${one.advice}`]))
@@ -83,7 +82,7 @@ test('a table that was right at the last look is looked at again', async () => {
   const findings = async () => (await api.call('GET /doctor', {})).findings.filter(({ subject }) => subject === `topic ${topic}`)
   const upsertRowWith = async (column: string) => {
     await api.call('POST /topics/:topic/records', { topic, records: [{ key: column, value: change([{ field: column }]) }] })
-    await eventually('the upsert', async () => (await fetch(`${url}/iceberg/v1/namespaces/current/tables/${topic}`)).ok)
+    await eventually('the upsert', () => hasUpserted(url, topic))
   }
   await api.call('POST /topics', { name: topic, partitions: 1, configs: { 'bayou.value.format': 'auto', 'bayou.current.table': 'true' } })
   await upsertRowWith('name')

@@ -116,3 +116,9 @@ export async function commitColumns(store: ObjectStore, location: string, versio
   })
   await store.putIfAbsent(deltaCommitKey(location, version), [commit])
 }
+
+/** The catalog waits for an upsert. It then serves the table, or refuses it if it differs from its source. */
+export async function hasUpserted(url: string, topic: string): Promise<boolean> {
+  const response = await fetch(`${url}/iceberg/v1/namespaces/current/tables/${topic}`)
+  return response.ok || /differs from its source/.test(await response.text())
+}

@@ -5,7 +5,7 @@ import type { ErasurePreview } from '../../src/http/api/contract/erasures.ts'
 import { apiAt, newTopic } from '../admin/support.ts'
 import { variablesOf } from '../backup/support.ts'
 import { bayou, fails, output } from '../cli/support.ts'
-import { withSchema } from '../current/support.ts'
+import { hasUpserted, withSchema } from '../current/support.ts'
 import { freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
 
 // Records that are trimmed before their upsert leave at the next check.
@@ -47,7 +47,7 @@ for (const { topic, format, value, field, never } of shapes)
     await run(`topics create ${topic} -p 1 -c bayou.value.format=${format} -c bayou.current.table=true`)
     const lines = [0, 1, 2].map(id => `${keyWithSchema(id, 'int32')}|${JSON.stringify(value({ id, email: `${id}@example.org` }))}\n`)
     await run(`produce ${topic} -K |`, lines.join(''))
-    await patiently('an upsert', async () => (await fetch(`${broker.http}/iceberg/v1/namespaces/current/tables/${topic}`)).ok)
+    await patiently('an upsert', () => hasUpserted(broker.http, topic))
     await run(`topics trim ${topic} --before 3 --yes`)
     await patiently('the records to leave', async () => (await json<{ rows: unknown[] }>('sql', `FROM topics.${topic}`)).rows.length === 0)
     const found = async (...by: string[]) =>
@@ -118,7 +118,7 @@ test('the newest record of a key is erased only with a choice for its earlier on
       (await api.call('POST /sql', { sql: `SELECT decode(key) || n FROM ${view}."${topic}" ORDER BY "offset"` })).rows.join()
     const records = 'a1 a2 b1 c1 d1 a0 b0 b2 c'.split(' ').map(([key, n]) => ({ key, value: n === undefined ? null : `{"n":${n}}` }))
     await api.call('POST /topics/:topic/records', { topic, records })
-    await patiently('an upsert', async () => (await fetch(`${broker.http}/iceberg/v1/namespaces/current/tables/${topic}`)).ok)
+    await patiently('an upsert', () => hasUpserted(broker.http, topic))
     const line = ['erase', topic, '--where', 'n = 0 OR "offset" = 8', '--yes']
     await fails(bayou(variablesOf(broker), line), 1, /not all earlier ones \(3 in all\)[^]*--earlier erase.*--earlier keep/)
     const { id } = await json<{ id: string }>(...line, '--earlier', earlier)

@@ -224,8 +224,11 @@ test('brokers that race and fail serve whole tables, keep what recent readers ne
   const { metadata } = served.at(-1)!
   assert.ok(metadata.snapshots.length > 1)
   for (const snapshot of metadata.snapshots) await filesOf(table.store, metadata, snapshot)
-  // Eight rounds of two publications and a lost one, and the manifests of the current snapshot.
-  assert.ok((await table.objects()).length <= 8 * 8 + (await readAvro(table.store, metadata.snapshots.at(-1)!['manifest-list'])).length)
+  // Eight rounds of two publications and a lost one, and the manifests of the oldest one, which a later one may have merged.
+  const objects = await table.objects()
+  const oldest = objects.filter(key => /\/v\d+/.test(key)).toSorted()[0]!
+  const { snapshots } = JSON.parse(Buffer.from((await table.store.get(oldest))!).toString()) as TableMetadata
+  assert.ok(objects.length <= 8 * 8 + (await readAvro(table.store, snapshots.at(-1)!['manifest-list'])).length)
 })
 
 test('loads that wait for the same table share one, which reads it after their calls', async () => {

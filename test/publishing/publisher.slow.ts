@@ -112,7 +112,7 @@ test('an entry follows the columns and the life of its topic, and commits cost n
   const amounts = async () => (await publisher.pass(), mock.columns('shop_orders').filter(column => column.startsWith('amount')))
   await write(a, 'shop.orders', { amount: 2.5 })
   await eventually('the wider type', async () => (await amounts()).join() === 'amount double')
-  await a.services.topics.alterConfigs('shop.orders', () => ({}), {})
+  await a.services.topics.alterConfigs('shop.orders', () => ({ 'bayou.value.format': 'bytes' }), {})
   await eventually('the column has left', async () => (await amounts()).length === 0)
 
   await a.services.topics.delete(id)

@@ -32,7 +32,7 @@ describe('appended rows', { skip: noDeltaReaders }, () => {
 
   async function scene(topic: string, configs: Readonly<Record<string, string>> = {}) {
     const client = await TopicClient.connect(broker)
-    await client.create(topic, 2, configs)
+    await client.create(topic, 2, { 'bayou.value.format': 'bytes', ...configs })
     client.close()
     const kafka = new Kafka({ brokers: [broker.address], logLevel: logLevel.NOTHING })
     const messages: (KafkaMessage & { readonly partition: number })[] = []

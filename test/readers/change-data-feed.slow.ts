@@ -36,8 +36,14 @@ describe('tables with a change data feed', { skip: noDeltaReaders }, () => {
     await client.create(topic, 1, configs)
     await client.produce(topic, 0, [recordOf('first')])
     const { table } = await flushed(broker, topic)
-    await reader.ask({ op: 'properties', table: table.location, properties: { 'delta.enableChangeDataFeed': 'true' } })
+    await enableFeed(table.location)
     return table.location
+  }
+
+  /** Bayou sets a property in the commit after a table's first flush, and two changes of properties conflict. */
+  async function enableFeed(table: string): Promise<void> {
+    await eventually('that commit', async () => (await reader.summary('deltalake', table)).version >= 2)
+    await reader.ask({ op: 'properties', table, properties: { 'delta.enableChangeDataFeed': 'true' } })
   }
 
   const recordOf = (key: string) => ({ timestamp: Date.now(), key: Buffer.from(key), value: Buffer.from('v') })
@@ -87,7 +93,7 @@ describe('tables with a change data feed', { skip: noDeltaReaders }, () => {
     const lasting = (key: string) => ({ ...recordOf(key), timestamp: Date.now() + 1_800_000 })
     await client.produce('aged', 1, [lasting('first')])
     const { location } = (await flushed(broker, 'aged')).table
-    await reader.ask({ op: 'properties', table: location, properties: { 'delta.enableChangeDataFeed': 'true' } })
+    await enableFeed(location)
     const old = recordOf('old')
     await Promise.all([client.produce('aged', 0, [old, old, old]), client.produce('aged', 1, [lasting('new')])])
     await flushed(broker, 'aged')

@@ -177,7 +177,7 @@ describe('topics of JSON messages', { skip: noDeltaReaders }, () => {
       const sql = `SELECT sum(fee['net']), CAST(min(serial) AS VARCHAR), count(value) FROM {} WHERE country = 'S0'`
       assert.deepEqual(await reader.query(engine, table, sql), [[-99.5, '9007199254740993', 0]])
     }
-    assert.partialDeepStrictEqual(broker.log, [{ columns: ['serial'] }])
+    assert.partialDeepStrictEqual(broker.log, [{ topic: 'fees', columns: 1 }])
     await broker.kill()
     broker = await startTestBroker({ store, args })
     assert.deepEqual(await consumed(22, 'widened'), [...whole, ...fractions])

@@ -20,7 +20,13 @@ import type { BrokerSettings } from '../sim-broker.ts'
 import type { Host } from './network.ts'
 
 /** The checker of tables reads every version. */
-const FLAGS = { '--http': 'off', '--store': 'memory:', '--table-deleted-file-retention-ms': '86400000' }
+const FLAGS = {
+  '--http': 'off',
+  '--store': 'memory:',
+  // The stand-in for Parquet has no columns.
+  '--table-value-format': 'bytes',
+  '--table-deleted-file-retention-ms': '86400000',
+}
 const BUG = /"type":"(Type|Range|Reference)Error"|a bug|check of the store has found|does not fit the journal|write-ahead log is missing/
 
 export class WideWorld extends ClusterWorld {
