@@ -9,5 +9,5 @@ export const duckdb = require('@duckdb/node-api') as typeof DuckDb
 
 export type Vector = Bindings.Vector
 
-/** DuckDB's C API, which reads and writes the values of a vector without making objects. It is a dependency of the package. */
-export const bindings = createRequire(require.resolve('@duckdb/node-api'))('@duckdb/node-bindings') as typeof Bindings
+/** DuckDB's C API, which reads and writes the values of a vector without making objects. Both packages must have the same version. */
+export const bindings = require('@duckdb/node-bindings') as typeof Bindings
