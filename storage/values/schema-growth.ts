@@ -73,8 +73,9 @@ export class ValueSchema {
   readonly widens: boolean
   /** Set once it is certain that a new struct will become text, so that the file is encoded again. */
   losesStructs = false
-  /** Set once a map has used up the columns, so that the file is encoded again. */
-  isCrowded = false
+  #isCrowded = false
+  /** The objects that have found no column left since `isCrowded` was last read. */
+  readonly #full = new Set<FieldNode>()
   #columnsMax: number
   readonly #declaredMax: number
   readonly #isFixed: boolean
@@ -176,8 +177,16 @@ export class ValueSchema {
     // A search for each refusal would take quadratic time.
     if ((parent.refused.size & (parent.refused.size - 1)) !== 0) return 'limit'
     this.losesStructs ||= this.#newStructs > 0 && largestStructs(this.root).length > 0
-    this.isCrowded ||= this.#growingMaps.includes(parent)
+    this.#full.add(parent)
     return 'limit'
+  }
+
+  /** Whether a map has used up the columns, so that the file is encoded again. Use it between documents: half an object looks like a map. */
+  get isCrowded(): boolean {
+    if (this.#full.size === 0) return this.#isCrowded
+    this.#isCrowded ||= this.#growingMaps.some(node => this.#full.has(node))
+    this.#full.clear()
+    return this.#isCrowded
   }
 
   get #growingMaps(): FieldNode[] {

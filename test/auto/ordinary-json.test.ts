@@ -128,6 +128,15 @@ test('an object that turns out to have ids as keys becomes text', () =>
     assert.deepEqual([(await scene.column('x'))![0], sqlTypeOf(scene)], ['{"u0":1}', 'JSON'])
   }))
 
+test('a map that is large in the first message does not take the columns of the object around it', () =>
+  Scene.run(large, async scene => {
+    const row = Object.fromEntries(many(10, n => [`browser${n}`, 'a']))
+    const message = (keys: string[]) =>
+      JSON.stringify({ status: { level: 'high', parts: Object.fromEntries(keys.map(key => [key, row])) } })
+    await scene.flush(message(many(30, n => `api.${n}`)), ...many(100, n => message([`css.${n}`])))
+    assert.deepEqual(scene.types, { 'status.level': 'string', 'status.parts': 'string' })
+  }))
+
 test('columns of a table that an earlier release has typed keep their types', () =>
   Scene.run(large, async scene => {
     await scene.flush('{"at":"soon","share":"none","x":{"u0":1}}')
