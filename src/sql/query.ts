@@ -14,6 +14,7 @@ import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
 import { hasTypedRows, withMessages, withMessagesOfKeys } from './fields/messages.ts'
 import { withMessageFields } from './fields/message-fields.ts'
+import { withoutInnerNames } from './fields/table-use.ts'
 import { topicViewOf } from './fields/topic-view.ts'
 import type { FieldServices, TopicView } from './fields/topic-view.ts'
 import type { Job } from './job.ts'
@@ -117,8 +118,14 @@ export async function runQuery(job: Job, query: Query, topics: Topics): Promise<
 async function answer(
   job: Job,
   { sql, sinceMs, limit, file, writtenNames, keepsFirstValues = false }: Query,
-  { inspection, names, sources, topics }: Opened,
+  { inspection: parsed, names, sources, topics }: Opened,
 ): Promise<Answer> {
+  const columnsOf = (path: readonly string[]): string[] => {
+    const { view, topic } = names.find(name => pathText(name.path) === pathText(path))!
+    const { fields, state } = sources.get(topic.id)!.table
+    return view.maintained === undefined ? view.columns({ topic, fields, metadata: state?.metadata ?? null }).map(({ name }) => name) : []
+  }
+  const inspection = { ...parsed, tableUses: parsed.tableUses.map(use => withoutInnerNames(use, columnsOf)) }
   for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true, hasMessages: hasTypedRows(source) })
   const warnings: string[] = []
   const lacks: string[] = []

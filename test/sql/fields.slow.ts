@@ -46,7 +46,7 @@ async function protoId(subject: string, text: string): Promise<number> {
   return (await registry.register(subject, `syntax = "proto3"; ${text}`, { schemaType: 'PROTOBUF' })).id
 }
 
-const advice = /stores bytes, so|is text, and is compared|JSON functions need|the bytes of numbers|types of events/
+const advice = /stores bytes, so|came from the JSON|is text, and is compared|JSON functions need|the bytes of numbers|types of events/
 
 /** There must be one warning for each pattern, and no other. Unless all are advice, the query is refused by default. */
 async function expect(sql: string, rows: unknown[][] | null, ...patterns: RegExp[]): Promise<void> {
@@ -480,11 +480,12 @@ describe('fields of messages', { concurrency: 2 }, () => {
   })
 })
 
-test('a field beyond the limit of columns is told of the limit, with an expression that reads it', async () => {
+test('a nested field beyond the limit of columns is told of the limit, with an expression that reads it', async () => {
   await create('crowded', 'auto', { 'bayou.value.columns.max': '3' })
   await flushed('crowded', '{"id":1,"user":{"id":2},"big":{"a":3,"b":4,"c":5}}')
   await send('crowded', '{"id":1,"user":{"id":2,"e mail":6},"late":7}')
-  for (const [name, value] of Object.entries({ late: '7', 'user."e mail"': '6', 'big.b': '4' })) {
+  await expect('SELECT max(late) FROM crowded', [[7]], /has reached bayou\.value\.columns\.max/)
+  for (const [name, value] of Object.entries({ 'user."e mail"': '6', 'big.b': '4' })) {
     const { hint } = await api.call('POST /sql', { sql: `SELECT id, ${name} FROM crowded` }).then(
       () => assert.fail(`${name} has a column`),
       (error: { hint: string }) => error,

@@ -88,10 +88,14 @@ test('a field of several types is seen whole, or the refusal says how to read it
     await expect(`SELECT count(*) FROM kinds k WHERE ${n} > 15`, [2])
     await expect(`SELECT count(*) FILTER (${n} <> 0), count(*) FILTER (NOT ${n} = 30), count(${n}) FROM kinds k`, [5, 5, 6])
     await expect(`SELECT sum(${n}) FROM kinds k WHERE "offset" < 5`, [60])
+    await expect(`SELECT sum(${n}) FROM kinds k WHERE ${n} > 15`, [50])
     assert.deepEqual(await advised(`SELECT sum(${n}) FROM kinds k`, /in another column/), [[[60]]])
   }
   assert.equal((await rowsOf(api, "FROM kinds WHERE n = 'n/a'")).length, 1)
   assert.equal((await rowsOf(api, 'FROM kinds')).length, 8)
+  await expect(`SELECT count(struct_extract(k.user, 'n')) FROM kinds k`, [6])
+  await advised(`SELECT count(k.user ->> 'n') FROM kinds k`, /in another column/)
+  await advised('SELECT list(n) FROM kinds WHERE n > 15 OR "offset" > 0', /in another column/)
   assert.deepEqual(await advised('SELECT n FROM kinds WHERE "offset" IN (1, 5)', /"n_string"/), [
     [[10], [null]],
     [['10'], ['n/a']],
@@ -100,6 +104,21 @@ test('a field of several types is seen whole, or the refusal says how to read it
   assert.deepEqual(await advised('SELECT n, n_string FROM kinds', /in another column/), [])
   const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT min(n) FROM kinds', allowIncomplete: true })
   assert.deepEqual([rows, warnings.length], [[[0]], 1])
+})
+
+test('a boolean beside other values is cast to a number', async () => {
+  await mixed('flags', [{ f: true }, { f: true }, { f: false }], [{ f: 1 }, { f: 'unknown' }])
+  await expect('SELECT sum(TRY_CAST(f AS INTEGER)), count(f) FROM flags', [3, 5])
+})
+
+test('a field beyond the limit of columns is read from the messages', async () => {
+  await create('full', ['{"id":1,"n":1}', '{"id":2,"n":2}'], { 'bayou.value.columns.max': '3' })
+  await rowsOf(api, 'SELECT count(*) FROM "full"')
+  await send('full', '{"id":3,"n":"n/a"}')
+  await rowsOf(api, 'SELECT count(*) FROM "full"')
+  await send('full', '{"id":4,"issue":{"title":"a"},"user":"ann"}')
+  await expect('SELECT max(issue.title), count(n) FROM "full"', ['a', 3])
+  await expect('SELECT max(user) FROM "full"', ['ann'])
 })
 
 test('a text column with numbers and words is compared with numbers', async () => {
@@ -135,6 +154,21 @@ test('an ambiguous name is refused, with a statement for each meaning', async ()
     await assert.rejects(erased(where), { code: 'INCOMPLETE', hint: undefined, suggestions: [] })
 })
 
+test('a name of an inner query or a lambda is not ambiguous in the table around it', async () => {
+  await create('readings', ['{"id":1,"timestamp":"2020-05-01T10:00:00Z","key":"b","value":7}'])
+  await create('sensors', ['{"id":1}'])
+  for (const sql of [
+    "SELECT count(*) FROM readings WHERE id IN (SELECT id FROM sensors WHERE timestamp > '2021-01-01')",
+    'SELECT id FROM readings, (SELECT max(timestamp) FROM sensors)',
+    'SELECT list_transform([id], lambda value: value)[1] FROM readings',
+    `SELECT (SELECT count(*) FROM json_each('{"a":1}') WHERE key = 'a') FROM readings`,
+    "SELECT id FROM (SELECT * EXCLUDE (timestamp), now() AS timestamp FROM readings) WHERE timestamp > '2021-01-01'",
+  ])
+    await expect(sql, [1])
+  const correlated = "SELECT count(*) FROM readings r WHERE EXISTS (FROM sensors WHERE r.timestamp < '2021-01-01')"
+  assert.deepEqual(await advised(correlated, /is ambiguous/), [[[1]], [[0]]])
+})
+
 test('a member of bytes is refused, since it would be NULL', async () => {
   await create('raw_json', ['{"user":{"id":7}}'])
   for (const sql of [
@@ -156,8 +190,10 @@ test('a member of bytes is refused, since it would be NULL', async () => {
 
 test('a cast that escapes, an unknown schema and an ignored since are refused', async () => {
   await create('gaps', ['{"city":"Köln"}'], { 'cleanup.policy': 'compact' })
-  for (const rows of ['gaps WHERE value::VARCHAR', 'gaps WHERE concat(key, value)', '(SELECT value AS v FROM gaps) WHERE v::TEXT'])
+  const texts = ['value::VARCHAR', 'concat(key, value)', "value || '!'", "format('{}', value)", "coalesce(value, '')::TEXT"]
+  for (const rows of [...texts.map(text => `gaps WHERE ${text}`), '(SELECT value AS v FROM gaps) WHERE v::TEXT'])
     assert.deepEqual(await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /decode\(value\)/), [[[1]]], rows)
+  await expect('SELECT octet_length(key || value) FROM gaps', [17])
   await refused(api.call('POST /sql', { sql: 'FROM current.gaps', since: 5 }), 422, 'INCOMPLETE', /"since" does not apply/)
   await send('gaps', '{"city":')
   await expect('SELECT count(city) FROM gaps', [1])

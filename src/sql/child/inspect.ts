@@ -70,7 +70,7 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   const visit = (node: Node, ctes: readonly string[]): void => {
     assertReading(node)
     readAsJson.add(columnOf(jsonOperandOf(node) ?? castOperandOf(node, /^json$/i)))
-    for (const operand of textOperandsOf(node)) castToText.add(columnOf(operand))
+    for (const operand of textOperandsOf(node).flatMap(alternativesOf)) castToText.add(columnOf(operand))
     if (node.alias !== undefined && node.column_names !== undefined) aliases.push([folded(node.alias), columnOf(node)])
     parsesValue ||= isDecodedValue(jsonOperandOf(node))
     const path = node.qualified_name?.path ?? []
@@ -201,6 +201,10 @@ export function jsonOperandOf(node: Node): Node | undefined {
 function textOperandsOf(node: Node): Node[] {
   if (CONCATENATIONS.test(functionOf(node))) return ((node['arguments'] ?? []) as Node[]).map(one => one['expression'] as Node)
   return [castOperandOf(node, /^(varchar|text|string)$/i) ?? []].flat()
+}
+
+function alternativesOf(node: Node): Node[] {
+  return node.type === 'OPERATOR_COALESCE' ? (node['children'] as Node[]).flatMap(alternativesOf) : [node]
 }
 
 function castOperandOf(node: Node, types: RegExp): Node | undefined {

@@ -19,10 +19,19 @@ interface Located extends Omit<Operand, 'bounds'> {
   readonly use: Use
 }
 
+/** A table that contributes all its columns, except those in `except`. */
+interface OfferedTable {
+  readonly use: Use
+  readonly alias: string
+  readonly except: readonly string[]
+  /** What comes first for a name without a table: the tables of inner queries, and other names that these or lambdas define. */
+  readonly innerTables?: Mention['innerTables']
+  readonly innerNames?: readonly string[]
+}
+
 /** The columns that a FROM clause offers to expressions, or that a subquery offers to the query around it. */
 interface Columns {
-  /** Tables that contribute all their columns, except those in `except`. */
-  readonly tables: readonly { readonly use: Use; readonly alias: string; readonly except: readonly string[] }[]
+  readonly tables: readonly OfferedTable[]
   /** Computed columns by their case-folded names, each with the table values that it passes on unchanged. */
   readonly named: ReadonlyMap<string, readonly Located[]>
 }
@@ -38,8 +47,9 @@ const ORDERING_FUNCTIONS: ReadonlyMap<string, number> = new Map([
   ...['arg_min', 'arg_max', 'argmin', 'argmax', 'min_by', 'max_by'].map(name => [name, 1] as const),
 ])
 export const JSON_FUNCTIONS = /^(->>?|(from_)?json(_\w+)?)$/
-/** These cast each argument to text. */
-export const CONCATENATIONS = /^concat(_ws)?$/
+/** These may cast each argument to text. */
+export const CONCATENATIONS = /^(concat(_ws)?|format|printf|\|\|)$/
+const NUMBER_TYPES = /^(U?(TINY|SMALL|BIG|HUGE)?INT(EGER|\d+)?|FLOAT\d?|REAL|DOUBLE|DECIMAL|NUMERIC)$/i
 const JSON_STEPS = new Set(['->', '->>', 'json_extract', 'json_extract_string', 'json_extract_path_text', 'json_value'])
 /** Every record has these columns, so a condition on them says which records a query is about. */
 const PLACE_COLUMNS = new Set(['partition', 'offset', 'timestamp'])
@@ -79,6 +89,8 @@ class Walk {
   readonly conditions = new Map<Use, Node[]>()
   /** What the parent of a node does with it. */
   readonly #roles = new Map<Node, Partial<Mention>>()
+  /** The operands of the conditions that each row of a table must pass. */
+  readonly #filtered = new Map<Node, Use>()
   readonly #originalOffset: (offset: number) => number
 
   constructor(originalOffset: (offset: number) => number) {
@@ -104,10 +116,12 @@ class Walk {
     const { from_table: _, cte_map: __, select_list: ___, modifiers: ____, ...clauses } = node
     const source = child(node, 'from_table')
     const from = this.#from(source, outer)
-    const scope = { ...joined([outer, from]), ctes: outer.ctes }
+    const scope = { ...joined([behindTables(outer, source), from]), ctes: outer.ctes }
     if (source['type'] === 'BASE_TABLE' && !isCte(source, outer) && !('column_name_alias' in source)) {
       const { use, alias } = from.tables[0]!
-      const conditions = conjunctsOf(child(node, 'where_clause')).filter(condition => isOnPlace(condition, alias))
+      const conjuncts = conjunctsOf(child(node, 'where_clause'))
+      for (const [operand] of conjuncts.flatMap(condition => rolesIn(condition, false))) this.#filtered.set(operand, use)
+      const conditions = conjuncts.filter(condition => isOnPlace(condition, alias))
       if (conditions.length > 0) this.conditions.set(use, conditions)
     }
 
@@ -202,6 +216,10 @@ class Walk {
     if (typeof part !== 'object' || part === null) return
     const node = part as Node
     if (isPath(node)) return this.#path(node, scope)
+    if (node['syntax_type'] === 'LAMBDA_KEYWORD') {
+      const parameters = [child(node, 'lhs'), ...argumentsOf(child(node, 'lhs'))].flatMap(namesOf)
+      return this.#expression(node['expr'], behind(scope, [], parameters), isUnderCondition)
+    }
     for (const [operand, role] of rolesIn(node, isUnderCondition)) this.#roles.set(operand, role)
     if (node['class'] === 'STAR' || node['class'] === 'POSITIONAL_REFERENCE') takeAll(starOf(node, scope))
     const given = argumentsOf(node)
@@ -229,9 +247,10 @@ class Walk {
     const { query_location: at, query_location_length: length } = node as { query_location?: number; query_location_length?: number }
     const isPlaced = node['class'] === 'COLUMN_REF' && at !== undefined && length !== undefined
     const range = isPlaced ? { start: this.#originalOffset(at), end: this.#originalOffset(at + length) } : null
-    for (const { use, path } of inTables(names, scope)) {
+    for (const { use, path, innerTables } of inTables(names, scope)) {
+      const place = { table: names.slice(0, -path.length), innerTables, range, isFilter: this.#filtered.get(node) === use }
       use.paths.push(path)
-      use.mentions.push({ ...mentionOf(path), table: names.slice(0, -path.length), range, ...this.#roles.get(node) })
+      use.mentions.push({ ...mentionOf(path), ...place, ...this.#roles.get(node) })
     }
     if (names.length === 1) for (const { use, alias } of scope.tables) if (alias === folded(names[0]!)) use.rowNames.push(names[0]!)
   }
@@ -241,14 +260,36 @@ function mentionOf(path: readonly string[]): Mention {
   return { path, table: [], role: 'value', constants: [], isConverted: false, isColumn: false, range: null }
 }
 
+/** Returns the scope around a query whose FROM clause is `source`. */
+function behindTables(outer: Scope, source: Node): Scope {
+  if ('column_name_alias' in source) return outer
+  if (source['type'] === 'JOIN') {
+    const isRightHidden = /SEMI|ANTI/.test(String(source['join_type']))
+    return behindTables(isRightHidden ? outer : behindTables(outer, child(source, 'right')), child(source, 'left'))
+  }
+  if (source['type'] === 'BASE_TABLE' && !isCte(source, outer)) return behind(outer, [tablePathOf(source)], [])
+  return /^json_(each|tree)$/.test(functionOf(child(source, 'function'))) ? behind(outer, [], ['key', 'value']) : outer
+}
+
+function behind(scope: Scope, tables: readonly (readonly string[])[], names: readonly string[]): Scope {
+  const outerTables = scope.tables.map(({ innerTables = [], innerNames = [], ...table }) => ({
+    ...table,
+    innerTables: [...innerTables, ...tables],
+    innerNames: [...innerNames, ...names.map(folded)],
+  }))
+  return { ...scope, tables: outerTables }
+}
+
 /** Says what a node does with its operands. `isUnderCondition`: another condition may turn a result of false into true. */
 function rolesIn(node: Node, isUnderCondition: boolean): (readonly [Node, Partial<Mention>])[] {
   const [type, name] = [String(node['type']), functionOf(node)]
   if (JSON_FUNCTIONS.test(name)) return [[argumentsOf(node)[0] ?? {}, { isConverted: true }]]
   if (CONCATENATIONS.test(name)) return argumentsOf(node).map(operand => [operand, { isConverted: true }])
   if (node['class'] === 'LAMBDA' && keysOf(child(node, 'expr')) !== null) return [[child(node, 'lhs'), { isConverted: true }]]
-  if (node['class'] === 'CAST')
-    return [[child(node, 'child'), { role: 'cast', isConverted: /^(VARCHAR|TEXT|STRING|JSON)$/i.test(typeOf(node)) }]]
+  if (node['class'] === 'CAST') {
+    const [isConverted, isToNumber] = [/^(VARCHAR|TEXT|STRING|JSON)$/i.test(typeOf(node)), NUMBER_TYPES.test(typeOf(node))]
+    return [[child(node, 'child'), { role: 'cast', isConverted, isToNumber }]]
+  }
   const operands = [
     ...['left', 'right', 'input', 'lower', 'upper'].filter(side => side in node).map(side => child(node, side)),
     ...children(node, 'children'),
@@ -271,10 +312,11 @@ function literalOf(node: Node): string | number | null {
 }
 
 /** Returns the columns that a dotted name could mean. Up to three leading names may qualify the table. */
-function inTables(names: readonly string[], { tables }: Columns): Located[] {
-  return tables.flatMap(({ use, alias }) => {
+function inTables(names: readonly string[], { tables }: Columns): (Pick<Mention, 'path' | 'innerTables'> & { readonly use: Use })[] {
+  return tables.flatMap(({ use, alias, except, innerTables, innerNames = [] }) => {
     const at = names.slice(0, Math.min(3, names.length - 1)).findIndex(name => folded(name) === alias)
-    return (at < 0 ? [names] : [names, names.slice(at + 1)]).map(path => ({ use, path, isDecoded: false, keys: [] }))
+    const bare = innerNames.includes(folded(names[0]!)) ? [] : [{ use, path: names, innerTables }]
+    return [...bare, ...(at < 0 ? [] : [{ use, path: names.slice(at + 1) }])].filter(({ path }) => !except.includes(folded(path[0]!)))
   })
 }
 
@@ -285,7 +327,7 @@ function operandsOf(node: Node, scope: Scope): Located[] {
     const passed = [0, 1].flatMap(at =>
       (scope.named.get(folded(names[at] ?? '')) ?? []).map(one => ({ ...one, path: [...one.path, ...names.slice(at + 1)] })),
     )
-    return [...passed, ...inTables(names, scope)]
+    return [...passed, ...inTables(names, scope).map(({ use, path }) => ({ use, path, isDecoded: false, keys: [] }))]
   }
   const [first = {}, second = {}] = argumentsOf(node)
   const withKeys = (base: Node, keys: (string | number)[] | null): Located[] =>
@@ -416,11 +458,11 @@ function isPath(node: Node): boolean {
   return namesOf(node).length > 0
 }
 
-/** Returns the names in `a.b`, `a['b']` or `(a).b`, and an empty list for other expressions. */
+/** Returns the names in `a.b`, `a['b']`, `(a).b` or `struct_extract(a, 'b')`, and an empty list for other expressions. */
 function namesOf(node: Node): string[] {
   if (node['class'] === 'COLUMN_REF') return node['column_names'] as string[]
-  if (node['type'] !== 'ARRAY_EXTRACT' && node['type'] !== 'STRUCT_EXTRACT') return []
-  const [base = {}, key = {}] = children(node, 'children')
+  if (node['type'] !== 'ARRAY_EXTRACT' && node['type'] !== 'STRUCT_EXTRACT' && functionOf(node) !== 'struct_extract') return []
+  const [base = {}, key = {}] = [...children(node, 'children'), ...argumentsOf(node)]
   const [names, name] = [namesOf(base), constantOf(key)]
   return names.length > 0 && typeof name === 'string' ? [...names, name] : []
 }

@@ -22,6 +22,8 @@ import { checkedRowsMax, missLacks, unreadLacks } from './values-as-bytes.ts'
 
 export interface AddedFields extends Findings {
   readonly columns: readonly string[]
+  /** The SELECT of the view with these columns, if they come from plain JSON. */
+  readonly select?: string
   /** Describes the topic's messages and their fields. It is added to the error if no field has the wanted name. */
   readonly hint?: string
 }
@@ -70,6 +72,19 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
   if (all.envelopes > 0) return await addDecoded(job, view, wanted, await decodeRows(job, { from: rows }, asAuto(view), services), 'JSON')
   const keys = `SELECT DISTINCT unnest(json_keys(${document})) FROM (FROM ${rows} LIMIT ${SAMPLE_ROWS}) ORDER BY 1`
   return { ...added, hint: hintOf(view, 'JSON', (await job.select(keys, SAMPLE_ROWS)).rows.flat() as string[]) }
+}
+
+/** The same for a table with typed columns, of which none was left for a field of its JSON. */
+export async function addBeyondLimit(job: Job, view: TopicView, names: readonly string[]): Promise<AddedFields> {
+  const wanted = wantedAmong(view, names)
+  if (wanted.length === 0) return nothing
+  const messages = { ...view, rows: `(${view.select})` }
+  const kinds = await kindsOf(job, `${messages.rows} WHERE ${view.filter} AND ${HAS_VALUE}`, view, wanted)
+  if (kinds.withId + kinds.envelopes > 0) return nothing
+  const added = await addJson(job, messages, await jsonIn(job, messages, wanted, kinds, 'all'))
+  const parsed = added.columns.map(identifier).join(', ')
+  const text = `${view.topic} has reached bayou.value.columns.max, so ${parsed} came from the JSON in value. Raise that config to get columns.`
+  return added.columns.length === 0 ? nothing : { ...added, warnings: [text] }
 }
 
 /**
@@ -204,15 +219,17 @@ function isClean({ invalid, hasRepeats, otherSpellings }: FoundJson): boolean {
   return invalid === 0 && !hasRepeats && otherSpellings.length === 0
 }
 
-async function show(job: Job, view: TopicView, { columns, hasRepeats }: FoundJson): Promise<void> {
+async function show(job: Job, view: TopicView, { columns, hasRepeats }: FoundJson): Promise<string> {
   const values = columns.map(column => `${valueOf(column, hasRepeats)} AS ${identifier(column.name)}`)
-  await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS SELECT *, ${values.join(', ')} FROM (${view.select})`)
+  const select = `SELECT *, ${values.join(', ')} FROM (${view.select})`
+  await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${select}`)
+  return select
 }
 
 async function addJson(job: Job, view: TopicView, found: FoundJson): Promise<AddedFields> {
   const { columns, invalid } = found
   if (columns.length === 0) return nothing
-  await show(job, view, found)
+  const select = await show(job, view, found)
   const added = columns.map(({ name }) => name).toSorted()
   const warnings = [
     `${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from the JSON in value` +
@@ -229,7 +246,7 @@ async function addJson(job: Job, view: TopicView, found: FoundJson): Promise<Add
         `${pathText(taken)} is NULL in ${rowsText(count)} of ${view.topic} with the field ${pathText(other)}. With bayou.value.format=auto, the name stands for both.`,
       )
   }
-  return { columns: added, warnings, lacks }
+  return { columns: added, select, warnings, lacks }
 }
 
 async function addDecoded(job: Job, view: TopicView, names: readonly string[], decoded: DecodedRows, kind: string): Promise<AddedFields> {

@@ -9,6 +9,12 @@ import { pointerTo } from './json-fields.ts'
 import { isComplete } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 
+/** Whether messages of a topic with the default format have fields for which no column was left. */
+export function hasFieldsBeyondLimit({ hasRecords, selectFrom, values, table }: TopicView): boolean {
+  if (!hasRecords || selectFrom === undefined || values?.format !== 'auto') return false
+  return [...marksIn(table.files)].some(mark => parsedLack(mark)?.reason === 'limit')
+}
+
 /** Returns at most one hint, for the name that DuckDB's error `message` quotes. */
 export function limitHints(view: TopicView, message: string): string[] {
   const { topic, table, values, uses, roots, columns } = view

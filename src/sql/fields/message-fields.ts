@@ -13,11 +13,11 @@ import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
-import { addFields, hiddenColumns, selectEarly } from './added-fields.ts'
+import { addBeyondLimit, addFields, hiddenColumns, selectEarly } from './added-fields.ts'
 import type { AddedFields } from './added-fields.ts'
 import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn, withDescendants } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
-import { limitHints } from './fields-beyond-limit.ts'
+import { hasFieldsBeyondLimit, limitHints } from './fields-beyond-limit.ts'
 import { unionPairs } from './former-unions.ts'
 import {
   ambiguityLacks,
@@ -81,9 +81,10 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
     found.push({ lacks: mended.lacks })
   }
   const whole = new Map<TopicView, readonly WholeField[]>()
+  const added = new Map<TopicView, AddedFields>()
   const show = async (view: TopicView, fields: readonly WholeField[]): Promise<void> => {
     if (fields.length + (whole.get(view)?.length ?? 0) > 0)
-      await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${withWholeFields(view.select, fields)}`)
+      await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${withWholeFields(added.get(view)?.select ?? view.select, fields)}`)
     whole.set(view, fields)
   }
   const showWhole = async (hasTexts: boolean): Promise<void> => {
@@ -94,10 +95,12 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   }
   await showWhole(false)
   let hasTexts = false
-  const added = new Map<TopicView, AddedFields>()
-  const ofBytes = views.filter(storesBytes)
+  const ofBytes = views.filter(view => storesBytes(view) || hasFieldsBeyondLimit(view))
   const add = async (names: readonly string[], to: (view: TopicView) => TopicView = view => view): Promise<void> => {
-    for (const view of ofBytes) added.set(view, await addFields(job, to(view), names, services))
+    for (const view of ofBytes) {
+      added.set(view, await (storesBytes(view) ? addFields(job, to(view), names, services) : addBeyondLimit(job, to(view), names)))
+      await show(view, whole.get(view)!)
+    }
   }
   const unfiltered = (view: TopicView): TopicView => ({ ...view, filter: 'true' })
   const remedies = [
@@ -199,7 +202,9 @@ function namedIn({ table, roots, dropped, uses }: TopicView, all = messageColumn
 
 /** Returns the columns that the statement computes with. Inside the lists and structs that it takes, only its words tell. */
 function writtenIn(sql: string, { uses }: TopicView, named: readonly NamedColumn[]): Column[] {
-  const words = new Set(folded(sql.replaceAll(/'[^']*'(?!\s*\])/g, ' ')).split(/[^\p{L}\p{N}_]+/u))
+  // JSON functions name members in quotes.
+  const texts = /->|json/i.test(sql) ? sql : sql.replaceAll(/'[^']*'(?!\s*\])/g, ' ')
+  const words = new Set(folded(texts).split(/[^\p{L}\p{N}_]+/u))
   const hasPaths = uses.some(({ paths }) => paths.length > 0)
   const written = named.flatMap(({ column, spelled }) =>
     spelled === null && hasPaths

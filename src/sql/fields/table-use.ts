@@ -1,3 +1,5 @@
+import { folded } from '../sql-text.ts'
+
 /** What a statement does with a table, at one place where it names it. Names are as the statement spells them. */
 export interface TableUse {
   /** The parts of its name. */
@@ -27,6 +29,8 @@ export interface Mention {
   readonly path: readonly string[]
   /** The names before `path`, which stand for the table. */
   readonly table: readonly string[]
+  /** The tables of inner queries. If one of them has such a column, that is meant instead. */
+  readonly innerTables?: readonly (readonly string[])[] | undefined
   /**
    * What happens to the value. `presence`: it is counted or tested for NULL. `equals`, `differs` and `order`: it is compared with
    * `constants`. `compared`: with another expression. `distinct`: its different values are counted. `value`: anything else.
@@ -35,6 +39,10 @@ export interface Mention {
   readonly constants: readonly (string | number)[]
   /** Whether it is read as text or as JSON. */
   readonly isConverted: boolean
+  /** Whether it is cast to a number. */
+  readonly isToNumber?: boolean
+  /** Whether it is an operand of a condition that each row of the table must pass. */
+  readonly isFilter?: boolean
   /** Whether it is a whole select item, and so gives its name to a column. */
   readonly isColumn: boolean
   /** In the UTF-8 bytes of the statement. Null unless it is written as names with dots. */
@@ -49,4 +57,14 @@ export interface Operand {
   readonly keys: readonly (string | number)[]
   /** Texts of the statement that it is compared with. */
   readonly bounds: readonly string[]
+}
+
+/** Removes the names that belong to the table of an inner query. `columnsOf` returns the names that a table is sure to have. */
+export function withoutInnerNames(use: TableUse, columnsOf: (table: readonly string[]) => readonly string[]): TableUse {
+  const mentions = use.mentions.filter(
+    ({ path, innerTables = [] }) => !innerTables.some(table => columnsOf(table).map(folded).includes(folded(path[0]!))),
+  )
+  if (mentions.length === use.mentions.length) return use
+  const left = new Set(mentions.map(({ path }) => path.join('\0')))
+  return { ...use, mentions, paths: use.paths.filter(path => left.has(path.join('\0'))) }
 }

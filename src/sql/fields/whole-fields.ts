@@ -45,7 +45,7 @@ export function pathIn({ roots, columns }: TopicView, { names, steps }: Column):
   return columns.some(({ name }) => name === path[0]) ? path : null
 }
 
-export function mentionsOf({ uses }: TopicView, path: readonly string[]): Mention[] {
+export function mentionsOf({ uses }: Pick<TopicView, 'uses'>, path: readonly string[]): Mention[] {
   const wanted = folded(path.join('\0'))
   return uses.flatMap(({ mentions }) => mentions).filter(mention => folded(mention.path.join('\0')) === wanted)
 }
@@ -97,7 +97,7 @@ export function wholeFieldsOf(view: TopicView, named: readonly NamedColumn[], al
     const mentions = mentionsOf(view, path)
     if (isAlone && standInForDouble(mentions, isShown) === null) return []
     if (mayBeUnion(view, columns) && mentions.some(({ role }) => role !== 'presence')) return []
-    return [{ path, misfitText, value: joined(parts, mentions, isShown, `error(${literal(misfitText)})`) }]
+    return [{ path, misfitText, value: joined(parts, mentions, isShown, hasOnlyNumbers(view, path), `error(${literal(misfitText)})`) }]
   })
   return [...new Map(fields.map(field => [field.path.join('\0'), field])).values()]
 }
@@ -121,8 +121,15 @@ export function withWholeFields(select: string, fields: readonly WholeField[]): 
   return `SELECT * REPLACE (${items.join(', ')}) FROM (${select})`
 }
 
+/** Whether the statement drops the rows in which a field is no number, wherever it names that field. */
+function hasOnlyNumbers(view: TopicView, path: readonly string[]): boolean {
+  const isOfNumbers = ({ isFilter, role, constants }: Mention): boolean =>
+    isFilter === true && (role === 'equals' || role === 'order') && constants.every(constant => typeof constant === 'number')
+  return view.uses.map(use => mentionsOf({ uses: [use] }, path)).every(mentions => mentions.length === 0 || mentions.some(isOfNumbers))
+}
+
 /** `isShown`: the value also reaches the result through a star. `fail` is the SQL for a value that does not fit. */
-function joined(parts: readonly Part[], mentions: readonly Mention[], isShown: boolean, fail: string): string {
+function joined(parts: readonly Part[], mentions: readonly Mention[], isShown: boolean, areNumbers: boolean, fail: string): string {
   const types = parts.map(([type]) => type)
   const either = (convert: (part: Part) => string): string => {
     const count = parts.map(([, value]) => `(${value} IS NOT NULL)::INTEGER`).join(' + ')
@@ -133,14 +140,19 @@ function joined(parts: readonly Part[], mentions: readonly Mention[], isShown: b
   const other = types.every(type => type === own && type !== 'VARCHAR') ? null : standInForDouble(mentions, isShown)
   if (other !== null) return either(part => asDouble(part, other, fail))
   if (own !== '' && types.every(type => type === own)) return either(([, value]) => value)
-  if (mentions.every(mention => takesText(mention, types)))
-    return either(([type, value]) =>
-      type === '' ? `to_json(${value})::VARCHAR` : type === 'JSON' ? `(${value} ->> '$')` : `${value}::VARCHAR`,
-    )
+  if (mentions.every(mention => takesText(mention, types))) {
+    // SQL casts true to 1, but not its text.
+    const needsDigits = own === 'BOOLEAN' && mentions.some(({ isToNumber }) => isToNumber === true)
+    const takesDigits = !isShown && mentions.every(({ role, isToNumber }) => role === 'presence' || isToNumber === true)
+    return either(([type, value]) => {
+      if (type === 'BOOLEAN' && needsDigits) return takesDigits ? `${value}::INTEGER::VARCHAR` : fail
+      return type === '' ? `to_json(${value})::VARCHAR` : type === 'JSON' ? `(${value} ->> '$')` : `${value}::VARCHAR`
+    })
+  }
 
   const numeric =
     types.find(type => type === 'DOUBLE') ?? types.find(type => FRACTION.test(type)) ?? (types.some(isNumeric) ? 'BIGINT' : null)
-  const standIn = standInFor(mentions, isShown)
+  const standIn = areNumbers && isNumeric(own) ? 'NULL' : standInFor(mentions, isShown)
   if (numeric !== null && (isNumeric(own) || standIn !== null)) return either(part => asNumber(part, numeric, standIn ?? fail, fail))
   return either(([type, value]) => {
     if (value === parts[0]![1] || (type === own && own !== '')) return value
