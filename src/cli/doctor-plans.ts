@@ -1,5 +1,11 @@
 /** The check of `bayou doctor --store` that lists the derived topics which this release would stop, because their results would change. */
+import { lossesOf } from '../../storage/current/losses.ts'
+import { ThreadedCheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
+import { DeltaError } from '../../storage/delta/errors.ts'
+import { loadTable, withoutColumnStats } from '../../storage/delta/load.ts'
+import { stateOf } from '../../storage/delta/table-state.ts'
 import { isDerived } from '../../storage/journal/derivations.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { layoutOf } from '../../storage/schemas/formats/layouts.ts'
@@ -10,6 +16,7 @@ import { defaultConfig } from '../config/settings.ts'
 import { UpsertProcess } from '../current/upsert-process.ts'
 import { ok, orFine } from '../doctor/finding.ts'
 import type { Finding } from '../doctor/finding.ts'
+import { filtersStates, unknownKeys } from '../http/api/derived/deletes.ts'
 import { realEnv } from '../runtime/real-env.ts'
 import { isCurrent, planOf } from '../sql/derive/plan.ts'
 import { upgraded } from '../sql/derive/upgrade.ts'
@@ -23,6 +30,7 @@ export async function checkPlans({ topics }: JournalState, store: ObjectStore): 
   const log = new SchemaLog(store, realEnv, { isReadOnly: true, warn: () => undefined })
   // A scratch folder that stays is deleted by the next broker on this machine.
   const duckdb = new UpsertProcess(defaultConfig(), realEnv.clock, () => undefined)
+  const checkpoints = new ThreadedCheckpointEngine(realEnv.clock)
   const findings: Finding[] = []
   try {
     const registry = await log.current()
@@ -35,7 +43,8 @@ export async function checkPlans({ topics }: JournalState, store: ObjectStore): 
         return 'bad-schema'
       }
     }
-    for (const { name, derivation } of earlier) {
+    for (const topic of earlier) {
+      const { name, derivation } = topic
       const plan = planOf(derivation)
       const known = plan.sources.map(({ schemaIds }) => ({ schemas: schemaIds.map(schemaOf), sampled: [] }))
       const outcome = await duckdb.run(job => upgraded(job, derivation, known), new AbortController().signal)
@@ -45,12 +54,28 @@ export async function checkPlans({ topics }: JournalState, store: ObjectStore): 
       if (typeof outcome === 'string') {
         const unless = outcome.includes('AT TIME ZONE') ? " It goes on if the source's newest records have a zone there." : ''
         warn(`This release stops the derived topic: ${outcome}.${unless}`, `No record is lost. If it stops ${again}`)
-      } else if (!plan.mergesUnions && known.some(({ schemas }) => schemas.includes('unknown-schema')))
+      } else if (filtersStates(outcome, topic, defaultConfig()) && (await hasLostRows(topic, store, checkpoints)))
+        warn(
+          `This release stops the derived topic: ${unknownKeys}.`,
+          `No record is lost. After the upgrade, go on so with bayou derive resume ${name}, or hide the keys with bayou derive alter ${name}`,
+        )
+      else if (!plan.mergesUnions && known.some(({ schemas }) => schemas.includes('unknown-schema')))
         warn('This release may stop the derived topic. Its schemas are not in this store, so it cannot be checked.', `If it stops ${again}`)
     }
   } finally {
     log.close()
-    await duckdb.close()
+    await Promise.all([duckdb.close(), checkpoints.close()])
   }
   return orFine(findings, ok(id, 'derived topics', 'All derived topics keep their results with this release.'))
+}
+
+/** Another check reports a log that cannot be read. */
+async function hasLostRows(topic: TopicRecord, store: ObjectStore, checkpoints: ThreadedCheckpointEngine): Promise<boolean> {
+  try {
+    const { snapshot } = await loadTable(store, realEnv.clock, topic.location, checkpoints, withoutColumnStats)
+    return lossesOf(stateOf({ location: topic.location, snapshot }), topic, new Map()).includes('retention or DeleteRecords')
+  } catch (error) {
+    if (error instanceof DeltaError) return false
+    throw error
+  }
 }

@@ -10,7 +10,7 @@ import { configsOf } from '../topics/topic-configs.ts'
 import { logConfigOf } from '../topics/topic-log-config.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import { changeDerivation } from '../http/api/derived/changes.ts'
-import { dropsDeletes, filtersStates } from '../http/api/derived/deletes.ts'
+import { dropsDeletes, filtersStates, unknownKeys } from '../http/api/derived/deletes.ts'
 import { presentNote, withStep } from '../http/api/derived/left-out.ts'
 import type { LeftOut } from '../http/api/derived/left-out.ts'
 import { connectAs, positionsOf } from '../http/api/derived/progress.ts'
@@ -67,13 +67,13 @@ const SCHEMA_WAIT_MS = 300_000
 /** Errors of Kafka after which the same step would fail again. */
 const LASTING = /AUTHORIZATION_FAILED$|^(INVALID_(RECORD|CONFIG|TOPIC_EXCEPTION)|MESSAGE_TOO_LARGE|POLICY_VIOLATION)$/
 
-/** A source record has stopped the topic. */
-class RecordError extends StopError {
-  readonly record: FailedRecord
+/** A stop that stores more than its reason. */
+class NotedStopError extends StopError {
+  readonly noted: Partial<Derivation>
 
-  constructor(record: FailedRecord, message: string) {
+  constructor(noted: Partial<Derivation>, message: string) {
     super(message)
-    this.record = record
+    this.noted = noted
   }
 }
 
@@ -90,7 +90,7 @@ export class Follower implements Supervised {
    */
   readonly notes: Record<string, Notes> = {}
   #recordsMax = RECORDS_MAX
-  /** Set if the query filters states, unless the keys of its rows cannot be known. */
+  /** Set if the query filters states, unless its plan `showsKeys`. */
   #keys: RowKeys | null = null
   /** When the registry first lacked a schema in the current series of misses, and when it last did. */
   #lacking = { sinceMs: -Infinity, lastMs: -Infinity }
@@ -136,11 +136,11 @@ export class Follower implements Supervised {
   }
 
   async stop(reason: string, error: StopError): Promise<void> {
-    const failedRecord = error instanceof RecordError ? error.record : undefined
+    const noted = error instanceof NotedStopError ? error.noted : {}
     const { broker } = this.#parts
     const isOwn = (current: Derivation): boolean => current.revision === this.#derivation.revision
     const after = await changeDerivation(broker, this.#topic, current =>
-      isOwn(current) ? { ...current, state: 'stopped', reason, failedRecord } : current,
+      isOwn(current) ? { ...current, state: 'stopped', reason, ...noted } : current,
     )
     if (after.derivation?.reason === reason)
       broker.log.error(
@@ -155,7 +155,7 @@ export class Follower implements Supervised {
     const [stored, run] = [await this.#checkedPlan(), processes.runnerFor(signal)]
     const plan = isCurrent(stored) ? stored : await upgrade(broker, this.#topic, this.#sources as readonly TopicRecord[], reading, run)
     const writer = await StepWriter.open(writing, this.#topic.id, broker.config['transaction.max.timeout.ms'])
-    if (filtersStates(plan, this.#topic, broker.config)) await this.#loadKeys(plan, own)
+    if (filtersStates(plan, this.#topic, broker.config) && plan.showsKeys !== true) await this.#loadKeys(plan, own)
     const sources: Source[] = []
     for (const [index, topic] of (this.#sources as readonly TopicRecord[]).entries()) {
       const evaluator = new Evaluator(plan, index, topic, broker.engine.layouts, broker.config)
@@ -203,10 +203,15 @@ export class Follower implements Supervised {
   }
 
   async #loadKeys(plan: Plan, own: Asking): Promise<void> {
-    const keys = await RowKeys.load(this.#parts.broker, own, this.#topic)
-    // Keys whose rows are gone may still be with consumers. A query of an earlier release then goes on to delete all keys that it rejects.
-    this.#keys = keys.isComplete || plan.rules !== undefined ? keys : null
-    if (this.#keys?.isComplete === false) await this.#noteDroppedDeletes(plan)
+    const { name } = this.#topic
+    this.#keys = await RowKeys.load(this.#parts.broker, own, this.#topic)
+    if (this.#keys.isComplete) return
+    if (plan.rules !== undefined) return await this.#noteDroppedDeletes(plan)
+    throw new NotedStopError(
+      { plan: planText({ ...plan, showsKeys: true }) },
+      `an earlier release has set it up, and ${unknownKeys}. To go on so, run: bayou derive resume ${name}. ` +
+        `To hide them, although the keys of those rows then get no tombstone, run: bayou derive alter ${name}`,
+    )
   }
 
   /**
@@ -286,8 +291,8 @@ export class Follower implements Supervised {
     const { name } = this.#topic
     const record = { source: source.topic.name, partition: stoppedBy.partition, offset: stoppedBy.offset }
     const failed = `the ${recordText(record)} failed: ${causeText(stoppedBy)}`
-    step.stop = new RecordError(
-      record,
+    step.stop = new NotedStopError(
+      { failedRecord: record },
       this.#derivation.onError === 'stop'
         ? `${failed}. Change the query with bayou derive alter, or skip and log this record with: bayou derive resume ${name} --skip-failed`
         : `after ${FAILURES_IN_A_ROW_MAX} consecutive failures, ${failed}. Run bayou derive errors ${name}, then alter or resume the topic`,

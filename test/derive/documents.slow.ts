@@ -188,6 +188,19 @@ test('documents of messages with a schema', async t => {
     assert.equal((await outcomeOf('id')).compiler, 1)
   })
 
+  await t.test('a plan of release 0.10.0, which has read declared defaults of Protobuf as NULL, is not upgraded', async () => {
+    const value =
+      writerOf(`syntax = "proto2"; message Order { optional int32 id = 1; optional int32 n = 2 [default = 7]; optional Box box = 3; }
+      message Box { optional int32 size = 1; optional Box inner = 2; optional Lid lid = 3; } message Lid { optional bool open = 1 [default = false]; }`)
+    const queryOf = (rest: string) => compiled(job, `SELECT ${rest}`, { t: [value('0801 1a00')] })
+    for (const rest of ['n FROM t', 'id FROM t WHERE n IS NULL', 'box FROM t', "box ->> 'lid' AS lid FROM t", 'box.inner FROM t']) {
+      assert.match(await (await queryOf(rest)).upgrade({ compiler: undefined }), /declared default/, rest)
+      assert.equal((await (await queryOf(rest)).upgrade()).compiler, 1, rest)
+    }
+    for (const rest of ['* FROM t', 'id, box.size FROM t', '* EXCLUDE (n, box) FROM t'])
+      assert.equal((await (await queryOf(rest)).upgrade({ compiler: undefined })).compiler, 1, rest)
+  })
+
   await t.test('a small message whose absent fields would fill the memory fails alone', async () => {
     const kinds = Array.from({ length: 100 }, (_, at) => `int32 ${'kind'.repeat(50)}${at} = ${at + 2};`)
     const proto = writerOf(`syntax = "proto3"; message Wide { repeated Wide kids = 1; oneof kind { ${kinds.join(' ')} } }`)

@@ -96,6 +96,13 @@ test('exact values in derived topics', async t => {
     const [micro, nano] = ['2024-01-01T00:00:00Z', '2024-01-01T00:00:00.123456789Z']
     assert.deepEqual((await run('SELECT l AS key, l FROM t', { l: [micro] }, [{ l: [micro] }, { l: [nano] }])).failed, ['1 type l'])
     assert.deepEqual((await run('SELECT epoch_ms(l[1]) AS ms FROM t', { l: [micro] }, [{ l: [nano] }])).failed, [])
+    for (const [list, failed] of [
+      ['coalesce(a, b) AS a', ['1 type a']],
+      ['a + INTERVAL 1 DAY AS a', ['1 type a']],
+      ['coalesce(a, b)::TIMESTAMPTZ AS a, a AS c, hour(a) AS h', []],
+      ['a, b + INTERVAL 1 DAY AS b', []],
+    ])
+      assert.deepEqual((await run(`SELECT ${list} FROM t`, { a: micro, b: micro }, [{ a: micro }, { a: nano }])).failed, failed, list)
     const cut = async (sql: string, a: string) => (await compiled(job, sql, { t: [{ a }] })).plan.inMicroseconds
     assert.deepEqual(await cut('SELECT a, a AS b, b + INTERVAL 1 DAY AS c, a AS timestamp FROM t', nano), ['c'])
     assert.deepEqual([await cut('SELECT coalesce(a) AS a FROM t', nano), await cut('SELECT coalesce(a) AS a FROM t', micro)], [['a'], []])

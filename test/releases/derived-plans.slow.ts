@@ -46,6 +46,53 @@ test('derived topics keep their rows through an upgrade and a rollback', async t
   }
 })
 
+test('a filter whose first rows are gone cannot hide the keys that it rejects, so it stops until its owner has chosen', async t => {
+  const store = await freshStore()
+  t.after(() => removeStore(store))
+  const names = ['altered', 'resumed', 'whole']
+  const old = await startTestBroker({ store, args, program: programOf(lastRelease) })
+  try {
+    const api = apiAt(old.http)
+    await api.call('POST /topics', { name: 'accounts', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+    for (const key of ['ada', 'bob']) await send(api, 'accounts', [{ tenant: 'a' }], { key })
+    for (const name of names) {
+      const configs = { 'cleanup.policy': 'compact,delete' }
+      await api.call('POST /derived-topics', { name, sql: "SELECT * FROM accounts WHERE tenant = 'a'", configs })
+      await caughtUp(api, name)
+      if (name !== 'whole') await api.call('DELETE /topics/:topic/records', { topic: name, before: 1 })
+    }
+  } finally {
+    await old.stop()
+  }
+  const { findings } = JSON.parse(await output({}, `doctor --store ${store} --json`))
+  assert.deepEqual(findings.flatMap(({ id, subject }) => (id === 'derived.upgrade' ? subject : [])).sort(), [
+    'topic altered',
+    'topic resumed',
+  ])
+
+  const broker = await startTestBroker({ store, args })
+  try {
+    const [api, env] = [apiAt(broker.http), { BAYOU_URL: broker.http, BAYOU_BROKER: broker.address }]
+    await send(api, 'accounts', [{ tenant: 'e' }], { key: 'eve' })
+    for (const [name, command] of Object.entries({ altered: 'alter', resumed: 'resume' })) {
+      await stopped(api, name, /keys that it rejects/)
+      await output(env, `derive ${command} ${name}`)
+    }
+    for (const name of names) {
+      const { warnings } = await caughtUp(api, name)
+      const { records } = await api.call('GET /topics/:topic/records', { topic: name, from: 'earliest' })
+      const shows = name === 'resumed'
+      assert.deepEqual(
+        [records.some(({ key }) => key === 'eve'), /keys that the query rejects/.test(warnings.join())],
+        [shows, shows],
+        name,
+      )
+    }
+  } finally {
+    await broker.stop()
+  }
+})
+
 test('a topic that has shifted a local time the wrong way is listed by the doctor, and stops until it is altered', async t => {
   const store = await freshStore()
   t.after(() => removeStore(store))

@@ -137,6 +137,8 @@ export interface Compiled {
   readonly onlyCopies?: true
   /** Each row has the value of its record, which no expression reads. The statement then needs only an empty one. */
   readonly passesValue?: true
+  /** The query computes times without a cast, so a record fails if an expression would drop its nanoseconds. */
+  readonly cutsTimes?: true | undefined
   /** The result columns of the query. */
   readonly columns: readonly { readonly name: string; readonly type: string }[]
   /** The parts of a record that the query sets. The others are those of the source record. */
@@ -177,6 +179,8 @@ export interface Plan extends Compiled, Pick<RowShape, 'sqlTypes'> {
   readonly hadOtherKeys?: true
   /** Without `rules`: a record that yields no row becomes a tombstone, also if the topic is not compacted. */
   readonly passesDeletes?: true
+  /** Without `rules`: the keys of its rows are not all known, so each rejected key gets a tombstone. The topic has stopped once to say so. */
+  readonly showsKeys?: true
   /** Whether a record can yield no row. Absent in plans of 0.4.0, as is `readsStates`. */
   readonly mayDrop?: boolean
   /** Whether, when the query was set, a source had states of keys (`hasStates`) or the changes of a database. */

@@ -5,10 +5,14 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Derivation } from '../../../storage/journal/derivations.ts'
 import type { KnownSchema } from '../../../storage/values/schema/schema-readers.ts'
+import { groupAt } from '../../../storage/values/documents/groups.ts'
+import { innermostOf, isGroup } from '../../../storage/values/layout/layout.ts'
+import type { InlineType, RecordType } from '../../../storage/values/layout/layout.ts'
 import { noMemberName } from '../../../storage/values/layout/placement.ts'
 import { listStep } from '../../../storage/values/repeats.ts'
 import { columnName, ownedBy } from '../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
+import { columnsOf } from '../child/derive/relations.ts'
 import { writtenName } from '../child/derive/typed-fields.ts'
 import { undefinedIfInvalid } from '../errors.ts'
 import { hadOtherUnions } from '../fields/former-unions.ts'
@@ -49,6 +53,8 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
   if (shiftsTimes) return 'its query applies AT TIME ZONE to a field that may have no time zone, and then shifts it the wrong way'
   for (const [at, { fields }] of sources.entries()) {
     const { copies, texts } = plan.sources[at]!
+    if (plan.compiler === undefined && readsDefaults(plan.sources[at]!, known[at]!.schemas))
+      return 'its query reads a Protobuf field with a declared default, which this release gives to a message without the field, in place of NULL'
     if (!plan.mergesUnions && (await hadOtherUnions(known[at]!.schemas, fields)))
       return 'its query reads a union whose branches have changed, and this release gives older records the form of the newest schema'
     if (!plan.isChecked && hasDecodedFields(fields) && (copies ?? texts) !== undefined)
@@ -58,7 +64,7 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
   const kept = { ...plan, ...compilerMarks, ...(hasHadOtherKeys(derivation) && { hadOtherKeys: true as const }) }
   if (compiled !== undefined && isDeepStrictEqual(resultsOf(compiled), resultsOf(plan))) {
     const { findings, sources: shapes, ...parts } = compiled
-    // Records go on without the later members of objects, unless the query was set under the rule that fails them.
+    // Records go on without nanoseconds and the later members of objects, unless the query was set under the rules that fail them.
     const converted = plan.rules === undefined ? shapes.flatMap(({ wholes = [] }) => wholes.map(({ path }) => path.join('.'))) : []
     // The members that a star keeps were learned from records, and stay as they are.
     const pinned = plan.sources.map(({ configs, schemaIds, surveyed, stars, copies, wholes }, at) => ({
@@ -70,11 +76,30 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
       ...(stars && { stars }),
       ...(copies && { copies }),
     }))
-    return { mayDrop: findings.mayDrop, ...kept, ...parts, unproved: { ...parts.unproved!, converted }, sources: pinned }
+    const unproved = { ...parts.unproved!, converted }
+    return { mayDrop: findings.mayDrop, ...kept, ...parts, cutsTimes: plan.cutsTimes, unproved, sources: pinned }
   }
   // Release 0.10.0 computes the same rows as this one. It only stored too little about some inputs, or took a query that is refused now.
   if (plan.compiler === undefined && plan.mergesUnions) return kept
   return 'this release compiles its query in another way, so its rows may change. Earlier ones converted fields that are copied now'
+}
+
+/** Whether a query reads a Protobuf field that declares a default, or a message that has one at any depth. */
+function readsDefaults({ fields, named = fields, texts = [] }: SourcePlan, schemas: readonly KnownSchema[]): boolean {
+  const leaves = columnsOf(named).flatMap(column => (column.children.length === 0 ? [column.fields] : []))
+  const paths = [...leaves, ...texts.flatMap(text => (text?.form === 'json' ? [text.path] : []))]
+  return layoutsAmong(schemas).some(layout => {
+    const { types, defaulted = [] } = layout
+    const declares = (group: InlineType, name: string): boolean => defaulted.includes(`${types.indexOf(group as RecordType)} ${name}`)
+    const within = new Set(defaulted.length === 0 ? [] : paths.map(path => groupAt(layout, path)))
+    for (const group of within)
+      for (const [name, type] of group?.[1] ?? []) {
+        const inner = innermostOf(type, layout)
+        if (declares(group!, name)) return true
+        if (isGroup(inner)) within.add(inner)
+      }
+    return within.size > 0 && paths.some(path => declares(groupAt(layout, path.slice(0, -1)) ?? 'null', path.at(-1)!))
+  })
 }
 
 /** The columns that a query has seen. A field that it reads only as text, or that a star excludes, has no stored type, and needs none. */

@@ -96,6 +96,9 @@ export function dropsDeletes(plan: Plan, target: Configured, sources: readonly T
   return (mayDrop(plan) || losesKeys(plan)) && sources.some((source, at) => hasDeletes(source) && !passes(at))
 }
 
+/** Why a query of an earlier release cannot do without `Plan.showsKeys`. Consumers may still have the rows. */
+export const unknownKeys = 'its first rows are gone, so its tombstones must show all keys that it rejects'
+
 /** Whether the query may turn records into tombstones, which must not show the keys that it has always rejected. */
 export function filtersStates(plan: Plan, target: Configured, config: Config): boolean {
   return mayDrop(plan) && plan.sources.some((_, at) => deletesKeys(plan, at, isCompacted(target, config)))

@@ -77,7 +77,8 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
     )
     const lacks = lacksIn(topic)
     const ofFields = await fieldWarnings(topic, notes.get(topic.id) ?? {}, allPositions, context)
-    const { unproved } = planOf(topic.derivation!)
+    const { unproved, showsKeys } = planOf(topic.derivation!)
+    if (showsKeys) lacks.push(`Tombstones show the keys that the query rejects. To hide them, run bayou derive alter ${topic.name}`)
     const warnings = [...lacks, ...(unproved ? formWarnings(unproved, seesQuery) : []), ...ofFields].map(hide)
     statuses.push({
       name: topic.name,

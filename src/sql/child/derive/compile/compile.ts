@@ -101,9 +101,9 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
       `a nested field that would become the ${implied} of the record`,
       `To keep it as a field, select it AS value_${implied}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${implied}".`,
     )
-  const findings = await findingsOf(bound, sources, declared)
+  const { cutsTimes, ...findings } = await findingsOf(bound, sources, declared)
   const unproved = unprovedOf(findings.constructs, castsBytes(statement.applications))
-  return { ...statement.compiled, ...compilerMarks, unproved, sources, findings }
+  return { ...statement.compiled, ...compilerMarks, ...(cutsTimes && { cutsTimes }), unproved, sources, findings }
 }
 
 async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewriter, given: readonly QuerySource[]) {
@@ -224,11 +224,9 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
   const isCut = ({ name, type }: Output): boolean => folded(name) !== 'timestamp' && /\bTIMESTAMP\b/.test(type.toString())
   const isComputed = ({ name }: Output): boolean => !passed.copies.every(all => all.some(copy => outputs[copy.member]!.name === name))
   const isMeant = ({ name }: Output): boolean => cuttingItemsIn(written).has(folded(name)) || /^(CAST|date_trunc|time_bucket)\(/.test(name)
-  const inMicroseconds = uses.some((use, at) => use.hasNanos(shapes[at]!.fields))
-    ? (await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all)))).filter(
-        one => isCut(one) && isComputed(one) && !isMeant(one),
-      )
-    : []
+  const hasNanos = uses.some((use, at) => use.hasNanos(shapes[at]!.fields))
+  const exact = hasNanos ? await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all))) : outputs
+  const cut = exact.filter(one => isCut(one) && isComputed(one) && !isMeant(one)).map(({ name }) => name)
   const withFractions = shapes.map(shape => relationWith({ ...shape, fields: withDoubles(shape.fields) }, null))
   const reaches = (name: string): boolean => bound.rewriter.parts.reaches(name)
   const hasBytes = ({ name, type }: Output): boolean =>
@@ -239,7 +237,8 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
     starred: uses.map(use => use.inStars),
     unlisted: uses.map(use => [...use.unlisted]),
     constructs: constructsIn(written),
-    inMicroseconds: inMicroseconds.map(({ name }) => name),
+    inMicroseconds: hasNanos ? cut : [],
+    cutsTimes: cut.length > 0,
     leaves: leavesIn(
       parts,
       outputs,

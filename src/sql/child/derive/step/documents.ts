@@ -40,7 +40,7 @@ export interface Typing {
   readonly shape: SourceShape
   readonly options: SourceOptions
   readonly file: string
-  readonly passesValue?: true | undefined
+  readonly plan: Plan
   /** A message of at most so many bytes is typed whole. Its misfits may then be the fault of other fields. */
   readonly wholeBytesMax?: number
 }

@@ -8,6 +8,7 @@ import type { LeafType } from '../../../../../storage/values/leaf-column.ts'
 import { withTypes } from '../../../../../storage/values/value-fields.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { applicationsOf, haveSameOperations, readsItems } from '../bound-plan.ts'
+import { isNanos } from '../nanoseconds.ts'
 import { relationWith } from '../readings.ts'
 import { leafPathOf, leafTypeOf } from '../relations.ts'
 import type { Query } from './wider-numbers.ts'
@@ -70,6 +71,8 @@ export function withChanges({ shape }: Query, changes: readonly Change[]): Query
 }
 
 function changeFor([column, other, isRounded = false]: Misfit, earlier: readonly Change[]): Change | null {
+  // A cast of the time's text would take the producer's day and hour, and not those in UTC.
+  if (other !== null && isNanos(other)) return null
   const [type, otherType] = [leafTypeOf(column), other === null ? '' : leafTypeOf(other)]
   const isAlike = otherType !== '' && other!.steps.length === column.steps.length
   const mayWiden = !isRounded && (other === null || (isAlike && /^(long|integer|double|float|decimal)/.test(otherType)))

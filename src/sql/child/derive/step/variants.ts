@@ -121,15 +121,8 @@ export class Variants {
     const [connection, { plan, explains }, { outcome }, { changes, rows }] = [this.#connection, this.#step, this, variant]
     const [shape, file] = [{ ...this.#query.shape, fields: withChanges(this.#query, changes) }, nextFile()]
     const options = withoutHints(this.#options, changes)
-    const found = await typeRecords(connection, {
-      ...variant,
-      records: this.#records,
-      documents: this.#documents,
-      shape,
-      options,
-      file,
-      passesValue: plan.passesValue,
-    })
+    const [records, documents] = [this.#records, this.#documents]
+    const found = await typeRecords(connection, { ...variant, records, documents, shape, options, file, plan })
     if (found.wanted.length > 0) return found.wanted
     this.#texts?.writeBeside(file, rows)
     const filter = rowFilterOf(connection, shape, statement => this.#over(relationWith(shape, literal(file)), statement))
