@@ -199,9 +199,9 @@ describe('queries', { concurrency: 2 }, () => {
     const produce = (...times: number[]) =>
       api.call('POST /topics/:topic/records', { topic: 'timed', records: times.map(timestamp => ({ value: '{"a":1}', timestamp })) })
     await produce(1000)
-    const { rows, warnings } = await api.call('POST /sql', { sql: "PIVOT (SELECT value->>'a' AS a, 'x' AS b FROM timed) ON b" })
-    assert.deepEqual(rows, [[null, 1]])
-    assert.match(warnings.join(), /decode\(value\)/)
+    const refusal = await api.call('POST /sql', { sql: "PIVOT (SELECT value->>'a' AS a, 'x' AS b FROM timed) ON b" }).catch(error => error)
+    assert.match(refusal.message, /decode\(value\)/)
+    assert.deepEqual((await api.call('POST /sql', { sql: refusal.suggestions[0].sql })).rows, [['1', 1]])
     await produce(2999, 3000, 3001, 3002)
     const result = await api.call('POST /sql', { sql: 'SELECT timestamp FROM timed ORDER BY 1', since: '1970-01-01T00:00:03Z', limit: 2 })
     assert.deepEqual(result.rows, [['1970-01-01T00:00:03Z'], ['1970-01-01T00:00:03.001Z']])

@@ -129,12 +129,12 @@ const templates = fc.property(fc.array(damaged(nestedIn(marks)), { maxLength: 20
 })
 
 let began = process.threadCpuUsage()
-const property = (target === 'documents' ? documents : templates).afterEach(() => {
+const limits = fc.afterEach(() => {
   const { user, system } = process.threadCpuUsage(began)
   began = process.threadCpuUsage()
   assert.ok((user + system) / 1000 < PROCESSOR_MS_MAX, 'a run took too long')
   assert.ok(process.memoryUsage().arrayBuffers < BUFFER_BYTES_MAX, 'a run took too much memory')
 })
-await fc.assert<unknown>(property, { numRuns: runs, seed, endOnFailure: true })
+await fc.assert<unknown>(target === 'documents' ? documents : templates, { numRuns: runs, seed, endOnFailure: true, plugins: [limits] })
 // oxlint-disable-next-line require-post-message-target-origin
 parentPort!.postMessage('passed')
