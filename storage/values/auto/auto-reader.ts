@@ -30,6 +30,8 @@ import type { SchemaNote } from './schema-column.ts'
 
 /** The bytes with which a schema id, a JSON object, `null`, white space or a byte order mark begins. */
 const firstBytes = Uint8Array.from({ length: 256 }, (_, byte) => Number('\0\x01{n \t\r\n\xef'.includes(String.fromCharCode(byte))))
+/** Numbers of 64 bits look like values with many schema ids. Once a file has this many unknown ids, those of further numbers are ignored. */
+const longIdsMax = 256
 
 export class AutoReader {
   readonly #part: RecordPart
@@ -47,6 +49,8 @@ export class AutoReader {
   #hasDocuments = false
   #lacksSubject = false
   #hasFalseIds = false
+  /** The unknown id of the last number of 64 bits. A run of such numbers counts as one record. */
+  #longId = -1
 
   constructor(part: RecordPart, options: SchemaOptions, schema: ValueSchema, columns: TypedColumns) {
     this.#part = part
@@ -90,13 +94,18 @@ export class AutoReader {
     this.#lacksSubject = subject !== undefined && this.#dispatch.assumed === null
   }
 
-  /** Whether the first byte of a value shows that it is text or bytes. That spares most of them `read`. */
-  isPlain(record: RecordParts): boolean {
-    const { bytes, valueStart, valueEnd } = record
-    if (valueStart === valueEnd || firstBytes[bytes[valueStart]!] === 1 || this.#options.subject !== undefined) return false
-    if (record.headerCount === 0) return true
-    findHeader(record, idHeaders.value, this.#header)
-    return this.#header.start < 0
+  /** Returns why a value is stored as bytes, if its first bytes show that. This spares most text and binary values `read`. */
+  skip(record: RecordParts): AsBytesReason | null {
+    const { bytes, valueStart: start, valueEnd: end } = record
+    if (start === end || this.#options.subject !== undefined) return null
+    const first = bytes[start]!
+    if (firstBytes[first] === 0 || (first === 0 && end - start < 5)) return this.#hasIdHeader(record) ? null : 'no-id'
+    if (first !== 0 || !areLongs(bytes, start, end) || this.#hasIdHeader(record)) return null
+    const id = refAt(bytes, start) as number
+    if (id === this.#longId) return 'unknown-schema'
+    if (this.#options.schemas?.byRef.has(id) === true) return null
+    this.#longId = id
+    return this.unknown.size < longIdsMax ? null : 'unknown-schema'
   }
 
   /** Fills a row's columns from the record's value or key. Returns null on success, or the reason why it must be stored as bytes. */
@@ -136,8 +145,13 @@ export class AutoReader {
     if (schemas?.ofOthers?.has(id) !== true) return false
     const isProtobuf = (schemas.byRef.get(id) as Layout | undefined)?.format === 'protobuf'
     if (!areLongs(bytes, start, end) && !(isProtobuf && isGrpcFrame(bytes, start, end, id))) return false
+    return !this.#hasIdHeader(record)
+  }
+
+  #hasIdHeader(record: RecordParts): boolean {
+    if (record.headerCount === 0) return false
     findHeader(record, idHeaders[this.#part], this.#header)
-    return this.#header.start < 0
+    return this.#header.start >= 0
   }
 
   #documentsOf(declared: object | undefined): Decoder {

@@ -165,6 +165,17 @@ test('thousands of unknown ids cost 100 lookups, and hide no schema', async () =
   await assertComesBack(table)
 })
 
+test('numbers of 64 bits are counted as few unknown ids, and hide no schema', async () => {
+  const table = new SchemaTable({ format: 'auto' })
+  const { id } = await table.register('users', userSchema)
+  const longs = Array.from({ length: 5000 }, (_, i) => framed(9000 - i, [1, 2, 3]))
+  assert.deepEqual(await table.write([...longs, framed(id, avroOf(userSchema, { id: 2, name: 'ab' }))]), { 'unknown-schema': 5000 })
+  // The lowest ids are looked up first, so these would be asked for if they were counted.
+  assert.deepEqual(table.asked.filter(ref => Number(ref) > 4000 && Number(ref) < 8000), [])
+  assert.deepEqual(await table.write([framed(id, user(2))]), {})
+  await assertComesBack(table)
+})
+
 test('a file can have more new schemas than one round of lookups', async () => {
   const table = new SchemaTable()
   const values: Buffer[] = []
