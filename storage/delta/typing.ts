@@ -28,7 +28,7 @@ export interface Typing {
    * release made every column with a text value a STRING, and such a column keeps its type.
    */
   readonly former?: readonly string[] | undefined
-  /** Absent if release 0.10.0 or an earlier one typed the table. Its STRING columns of local times and STRUCT columns of ids keep their types. */
+  /** Absent if release 0.10.0 or an earlier one typed the table. Local times, numbers in quotes and ids change none of its column types. */
   readonly rules?: 2 | undefined
   /** Set while all typed files are being replaced. */
   readonly swap?: PendingSwap | undefined

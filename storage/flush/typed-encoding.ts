@@ -85,6 +85,12 @@ export class TypedEncoding {
     return this.#columns
   }
 
+  /** See `GrowthLimits`. The table must be loaded. */
+  get hasOldRules(): boolean {
+    const typing = typingOf(this.#shard.table.snapshot.metadata)
+    return typing !== null && typing.rules === undefined
+  }
+
   /** To be called after a swap. The epoch alone does not reveal every swap, because switching back to bytes resets it to 0. */
   forgetColumns(): void {
     this.#columns = undefined
@@ -120,10 +126,11 @@ export class TypedEncoding {
   }
 
   async #encode(config: ValuesConfig, request: Request, aside: Aside): Promise<EncodedFile> {
-    const { columns } = this
+    const { columns, hasOldRules } = this
     const lookups = await this.lookupsFor(config, aside)
     try {
-      const file = await encodeGrowing({ config, columns, lookups, aside }, values => this.#workers.encode({ ...request, values }))
+      const encoding = { config: { ...config, hasOldRules }, columns, lookups, aside }
+      const file = await encodeGrowing(encoding, values => this.#workers.encode({ ...request, values }))
       this.#failures = 0
       // Older rows may have values for a new column.
       this.hasNews ||= file.values.added.length > 0

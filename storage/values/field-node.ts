@@ -40,6 +40,8 @@ export class FieldNode {
   wish: LeafType | null = null
   /** A BIGINT column of the table has met a number that only a DOUBLE can hold. */
   hasFraction = false
+  /** Whether numbers in quotes and local times widen the column if it cannot hold them. */
+  widensForTexts = true
   /** The SQL type that the table states, and the one that the column needs for its values in this file too. */
   tableSqlType: SqlType | undefined = undefined
   sqlType: SqlType | undefined = undefined

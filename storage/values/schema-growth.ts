@@ -38,6 +38,8 @@ export interface GrowthLimits {
   readonly maps?: readonly string[]
   /** Whether a field keeps one column while its type widens. */
   readonly widens?: boolean
+  /** Set if release 0.10.0 or an earlier one has typed the table, for which numbers in quotes and local times were texts. */
+  readonly hasOldRules?: boolean
   /** For a derived topic: the SQL types of its query, which count whatever the values look like. */
   readonly sqlTypes?: readonly FieldSqlType[]
   /** Whether the missed values of a field are counted by its name, however many other fields have some. */
@@ -98,6 +100,7 @@ export class ValueSchema {
     this.#isFixed = isFixed
     this.#sqlTypes = limits.sqlTypes ?? []
     this.#load(this.root, table, false)
+    if (!widens || limits.hasOldRules === true) for (const leaf of this.leaves) leaf.widensForTexts = false
     this.#load(this.root, added, true)
     if (maps.length > 0)
       for (const node of [this.root, ...nodesBelow(this.root)]) if (maps.includes(pathName(node.path))) this.#maps.add(node)

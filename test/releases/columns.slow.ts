@@ -20,6 +20,8 @@ const schema = `syntax = "proto2";
 /** Has the number 1 and one empty stop. */
 const trip = withId(1, Buffer.from([0, 8, 1, 34, 0]))
 const events = ['1', '2', '"30"'].map(n => `{"at":"2026-03-01 12:30:00","n":${n},"share":0.50000000000000000000001}`)
+const plain = '{"id":9007199254740993,"n":3,"day":"2026-03-01"}'
+const texts = '{"id":"1.10","n":"12e3","day":"2026-03-01 10:00:00"}'
 
 test('columns through an upgrade from 0.10.0 and a rollback', async t => {
   const store = await freshStore()
@@ -44,8 +46,9 @@ test('columns through an upgrade from 0.10.0 and a rollback', async t => {
   })
   await create(api, 'raw', events)
   await create(api, 'typed', events, { 'bayou.value.format': 'auto' })
+  for (const format of ['auto', 'json']) await create(api, `kept_${format}`, [plain, plain, plain], { 'bayou.value.format': format })
   for (const format of ['auto', 'schema']) await create(api, `trips_${format}`, [trip], { 'bayou.value.format': format })
-  await rows('SELECT count(*) FROM typed, trips_auto, trips_schema')
+  await rows('SELECT count(*) FROM typed, kept_auto, kept_json, trips_auto, trips_schema')
 
   api = await start()
   await create(api, 'fresh', events)
@@ -57,6 +60,17 @@ test('columns through an upgrade from 0.10.0 and a rollback', async t => {
     assert.deepEqual(await typesOf('fresh'), [['TIMESTAMP', 'BIGINT', 'DOUBLE']])
     assert.deepEqual(await rows('SELECT DISTINCT typeof("at"), typeof(share) FROM typed'), [['VARCHAR', 'VARCHAR']])
     assert.ok(!(await rows('DESCRIBE raw')).some(([name]) => name === 'n'))
+  })
+
+  await t.test('a text changes the type of no column that 0.10.0 has made', async () => {
+    const typesIn = async (topic: string) => {
+      await send(api, topic, [texts, '{"n":"30"}'])
+      const types = new Map((await rows(`DESCRIBE ${topic}`)).map(([name, type]) => [name, type]))
+      return ['id', 'n', 'day'].map(name => types.get(name))
+    }
+    assert.deepEqual(await typesIn('kept_auto'), ['BIGINT', 'BIGINT', 'DATE'])
+    assert.deepEqual(await typesIn('kept_json'), ['BIGINT', 'BIGINT', 'VARCHAR'])
+    assert.deepEqual(await rows('SELECT count(id), count(day), sum(n::DOUBLE) FROM kept_auto'), [[4, 4, 12_039]])
   })
 
   await t.test('older rows get declared defaults from a backfill, and are refused without one', async () => {
@@ -73,6 +87,7 @@ test('columns through an upgrade from 0.10.0 and a rollback', async t => {
     api = await start(old)
     assert.deepEqual(await consumed(broker!, 'fresh'), events)
     assert.deepEqual(await consumed(broker!, 'typed'), [...events, ...events])
+    assert.deepEqual(await consumed(broker!, 'kept_auto'), [plain, plain, plain, texts, '{"n":"30"}'])
     for (const topic of ['trips', 'trips_auto']) assert.deepEqual(await consumed(broker!, topic), [String(trip)])
     assert.deepEqual(await rows('SELECT count("at"), sum(n), sum(share) FROM fresh'), [[3, 33, 1.5]])
   })

@@ -32,7 +32,8 @@ export async function* backfilledParts(
   let carried: readonly ColumnPath[] = []
   for (let next: RowPlace | null = { partition: 0, offset: 0 }; next !== null;) {
     const from: RowPlace = next
-    const part = await encodeGrowing({ config, columns, lookups: await encoding.lookupsFor(config) }, async values => {
+    const lookups = await encoding.lookupsFor(config)
+    const part = await encodeGrowing({ config: { ...config, hasOldRules: encoding.hasOldRules }, columns, lookups }, async values => {
       assertLed(shard)
       const attempt = await parquet.backfill({ ...request, from, carried, values })
       carried = attempt.carried

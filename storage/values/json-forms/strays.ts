@@ -31,7 +31,7 @@ export function holds(slot: Slot, bytes: Buffer, value: JsonValue, widens?: Wide
   const sample = sampleOf(node.type)
   const fits = read(sample, 0, bytes, value.start, value.end, scan)
   sample.clearRow(0)
-  return fits || (hint === undefined && widens?.(node, neededType(sample.type, bytes, value.start, value.end, scan)) === true)
+  return fits || (hint === undefined && widens?.(node, neededType(node, bytes, value.start, value.end, scan)) === true)
 }
 
 /**

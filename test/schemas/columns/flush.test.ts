@@ -171,7 +171,10 @@ test('numbers of 64 bits are counted as few unknown ids, and hide no schema', as
   const longs = Array.from({ length: 5000 }, (_, i) => framed(9000 - i, [1, 2, 3]))
   assert.deepEqual(await table.write([...longs, framed(id, avroOf(userSchema, { id: 2, name: 'ab' }))]), { 'unknown-schema': 5000 })
   // The lowest ids are looked up first, so these would be asked for if they were counted.
-  assert.deepEqual(table.asked.filter(ref => Number(ref) > 4000 && Number(ref) < 8000), [])
+  assert.deepEqual(
+    table.asked.filter(ref => Number(ref) > 4000 && Number(ref) < 8000),
+    [],
+  )
   assert.deepEqual(await table.write([framed(id, user(2))]), {})
   await assertComesBack(table)
 })
