@@ -35,14 +35,21 @@ test(
       await removeStore(store)
     })
     const value = String.raw`{"email":"ada@example.org","name":"O\u0027Neil"}`
-    await apiAt(broker.http).call('POST /topics', { name: 'people', configs: { 'bayou.value.format': 'auto' } })
-    await apiAt(broker.http).call('POST /topics/:topic/records', { topic: 'people', records: [{ value }] })
-    await apiAt(broker.http).call('POST /sql', { sql: 'FROM people' })
+    const laterJobs = { updated: 'pass', rewritten: `t.delete("name = 'Bob'")` }
+    for (const topic of Object.keys(laterJobs)) {
+      await apiAt(broker.http).call('POST /topics', { name: topic, configs: { 'bayou.value.format': 'auto' } })
+      await apiAt(broker.http).call('POST /topics/:topic/records', { topic, records: [{ value }, { value: '{"name":"Bob"}' }] })
+    }
+    await apiAt(broker.http).call('POST /sql', { sql: 'SELECT count(*) FROM updated, rewritten' })
     await broker.stop()
-    const job = `import deltalake, sys; t = deltalake.DeltaTable(sys.argv[1]); t.update({'email': "'hidden'"}); t.create_checkpoint()`
-    await promisify(execFile)(process.env['BAYOU_PYTHON']!, ['-B', '-c', job, join(store, 'topics', 'people')])
+    for (const [topic, later] of Object.entries(laterJobs)) {
+      const job = `import deltalake, sys; t = deltalake.DeltaTable(sys.argv[1]); t.update({'email': "'hidden'"}); ${later}; t.create_checkpoint()`
+      await promisify(execFile)(process.env['BAYOU_PYTHON']!, ['-B', '-c', job, join(store, 'topics', topic)])
+    }
     broker = await startTestBroker({ store })
-    const { records } = await apiAt(broker.http).call('GET /topics/:topic/records', { topic: 'people', from: 'earliest' })
-    assert.equal(records[0]!.value, `{"email":"hidden","name":"O'Neil"}`)
+    for (const topic of Object.keys(laterJobs)) {
+      const { records } = await apiAt(broker.http).call('GET /topics/:topic/records', { topic, from: 'earliest' })
+      assert.equal(records[0]!.value, `{"email":"hidden","name":"O'Neil"}`, topic)
+    }
   },
 )
