@@ -54,7 +54,7 @@ export async function checkPlans({ topics }: JournalState, store: ObjectStore): 
       if (typeof outcome === 'string') {
         const unless = outcome.includes('AT TIME ZONE') ? " It goes on if the source's newest records have a zone there." : ''
         warn(`This release stops the derived topic: ${outcome}.${unless}`, `No record is lost. If it stops ${again}`)
-      } else if (filtersStates(outcome, topic, defaultConfig()) && (await hasLostRows(topic, store, checkpoints)))
+      } else if (!plan.rules && filtersStates(outcome, topic, defaultConfig()) && (await hasLostRows(topic, store, checkpoints)))
         warn(
           `This release stops the derived topic: ${unknownKeys}.`,
           `No record is lost. After the upgrade, go on so with bayou derive resume ${name}, or hide the keys with bayou derive alter ${name}`,

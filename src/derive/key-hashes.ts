@@ -7,7 +7,7 @@ export class KeyHashes {
   readonly seed: number
   /** With linear probing. A slot has 52 bits of a hash plus 1, or 0 if it is free. 8 further bits have chosen the table. */
   readonly tables: Float64Array[]
-  readonly #counts: number[]
+  readonly counts: number[]
   bytes: number
 
   constructor(
@@ -17,12 +17,8 @@ export class KeyHashes {
   ) {
     this.seed = seed
     this.tables = tables
-    this.#counts = counts
+    this.counts = counts
     this.bytes = tables.reduce((sum, table) => sum + table.byteLength, 0)
-  }
-
-  get counts(): readonly number[] {
-    return this.#counts
   }
 
   /** Adds or removes the key `bytes[start, end)`, and returns whether the set had it. */
@@ -39,7 +35,7 @@ export class KeyHashes {
     if (had === isMember) return had
     if (had) remove(table, slot)
     else table[slot] = hash
-    if ((this.#counts[index]! += had ? -1 : 1) > LOAD_MAX * table.length) {
+    if ((this.counts[index]! += had ? -1 : 1) > LOAD_MAX * table.length) {
       const grown = (this.tables[index] = new Float64Array(2 * table.length))
       for (const other of table) if (other !== 0) grown[slotOf(grown, other)] = other
       this.bytes += table.byteLength

@@ -12,6 +12,7 @@ import { StopError } from '../../storage/tasks/supervisor.ts'
 import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import type { Broker } from '../api/common/services.ts'
 import type { Asking } from '../calls/calls.ts'
+import { placesIn } from '../http/api/derived/progress.ts'
 import { boundsOf } from '../http/api/kafka/partitions.ts'
 import type { Evaluated } from '../sql/derive/evaluator.ts'
 import { KeyHashes } from './key-hashes.ts'
@@ -56,7 +57,7 @@ export class RowKeys {
   /** The topic must have no open transaction. Throws ApiError, StoreError and StopError. */
   static async load(broker: Broker, asking: Asking, topic: TopicRecord): Promise<RowKeys> {
     const [{ erasures: running }, { store }] = [broker.journal.state, broker.engine]
-    const bounds = await boundsIn(asking, topic)
+    const bounds = await boundsOf(asking, placesIn(topic))
     const stored = bounds.some(({ end }) => end > 0) ? await store.get(rowKeysKey(topic.location)) : null
     const saved = stored && (await decoded(stored, topic, new TimeSlice(asking.clock)))
     const hashes = saved?.hashes ?? new KeyHashes(Math.floor(broker.env.random() * 2 ** 31))
@@ -114,7 +115,7 @@ export class RowKeys {
   async save(): Promise<void> {
     const { seed, counts, tables } = this.#hashes
     const { id: topicId, name, location } = this.#topic
-    const ends = (await boundsIn(this.#asking, this.#topic)).map(({ end }) => end)
+    const ends = (await boundsOf(this.#asking, placesIn(this.#topic))).map(({ end }) => end)
     this.#savedMs = this.#asking.clock.monotonic()
     if (ends.every((end, at) => end === (this.#savedEnds[at] ?? 0))) return
     const head = JSON.stringify({
@@ -148,13 +149,6 @@ export class RowKeys {
       `the keys of its rows need more than half of sql.memory.bytes. Raise that, and run: bayou derive resume ${this.#topic.name}`,
     )
   }
-}
-
-function boundsIn(asking: Asking, { name: topic, partitions }: TopicRecord): ReturnType<typeof boundsOf> {
-  return boundsOf(
-    asking,
-    Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
-  )
 }
 
 /** Returns null for the set of another topic, or a damaged one. */

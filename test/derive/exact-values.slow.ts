@@ -101,7 +101,7 @@ test('exact values in derived topics', async t => {
       ['a + INTERVAL 1 DAY AS a', ['1 type a']],
       ['coalesce(a, b)::TIMESTAMPTZ AS a, a AS c, hour(a) AS h', []],
       ['a, b + INTERVAL 1 DAY AS b', []],
-    ])
+    ] as const)
       assert.deepEqual((await run(`SELECT ${list} FROM t`, { a: micro, b: micro }, [{ a: micro }, { a: nano }])).failed, failed, list)
     const cut = async (sql: string, a: string) => (await compiled(job, sql, { t: [{ a }] })).plan.inMicroseconds
     assert.deepEqual(await cut('SELECT a, a AS b, b + INTERVAL 1 DAY AS c, a AS timestamp FROM t', nano), ['c'])

@@ -104,7 +104,8 @@ test('queries of derived topics', async t => {
     )
     const at = '2024-08-23T08:52:13.066217Z'
     const { values, failed } = await run([{ at2: at }, { at2: '2024-08-23T08:52:13.066217123Z' }])
-    assert.deepEqual([failed, values[1]], [[], values[0].replace('217Z', '217123Z')])
+    // The time in `l` would lose its nanoseconds.
+    assert.deepEqual(failed, ['1 type at2'])
     assert.deepEqual(JSON.parse(values[0]), { at2: at, l: [{ t: at }], d: '2024-08-23', b: 'w6k=', f: 0.1, yes: true })
   })
 

@@ -4,7 +4,7 @@ import type { TopicId } from '../../../../storage/types.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { ApiError } from '../contract/api-error.ts'
 import { LATEST, offsetsAt } from '../kafka/partitions.ts'
-import { connectAs, positionsOf } from './progress.ts'
+import { connectAs, placesIn, positionsOf } from './progress.ts'
 
 const PAUSE_MS_MIN = 10
 const PAUSE_MS_MAX = 250
@@ -53,13 +53,7 @@ export class CatchUp {
     // A reader needs no right on the sources.
     using kafka = connectAs(id, topic.derivation!, parts)
     const asOwner = { ...this.#context, kafka }
-    const endsOf = ({ name, partitions }: TopicRecord, isCommitted: boolean): Promise<number[]> =>
-      offsetsAt(
-        asOwner,
-        Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition })),
-        LATEST,
-        { isCommitted },
-      )
+    const endsOf = (one: TopicRecord, isCommitted: boolean): Promise<number[]> => offsetsAt(asOwner, placesIn(one), LATEST, { isCommitted })
     const untilAt = (ends: readonly number[], reached: () => Promise<number[]>): Promise<number> =>
       this.#until(async () => (isRunning() ? (await reached()).reduce((sum, offset, at) => sum + Math.max(0, ends[at]! - offset), 0) : 0))
     const status = `see bayou derive status ${topic.name}`

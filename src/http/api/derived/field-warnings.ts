@@ -3,7 +3,6 @@ import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { NOTED_FIELDS_MAX, noNotes } from '../../../sql/derive/calls.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
-import type { RunJob } from '../../../sql/derive/evaluator.ts'
 import { isCurrent, planOf } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { onTopic } from '../../gate/caller.ts'
@@ -64,26 +63,16 @@ async function namesIn(
   const known = namesRead.get(derivation) ?? namesRead.set(derivation, new Map()).get(derivation)!
   const keyOf = (example: Notes['examples'][number]): string => [index, ...example].join()
   const unread = examples.filter(example => !known.has(keyOf(example)))
-  if (unread.length > 0 && isCurrent(planOf(derivation)))
-    await ifPossible(context, run =>
-      run(async job => {
-        const trial = { job, plan: planOf(derivation), target: topic }
-        for (const [partition, from] of unread) {
-          const { notes } = await tryRecords(trial, index, source, [{ partition, from, to: from + 1 }], context)
-          known.set(keyOf([partition, from]), notes.fields)
-        }
-      }),
-    )
+  const [plan, signal] = [planOf(derivation), AbortSignal.any([context.signal, AbortSignal.timeout(SQL_WAIT_MS)])]
+  if (unread.length > 0 && isCurrent(plan))
+    await inJob({ ...context, signal }, async job => {
+      for (const [partition, from] of unread) {
+        const { notes } = await tryRecords({ job, plan, target: topic }, index, source, [{ partition, from, to: from + 1 }], context)
+        known.set(keyOf([partition, from]), notes.fields)
+      }
+    }).catch((error: unknown) => {
+      // If the job fails or takes too long, the next status tries again.
+      if (!(error instanceof SqlError || error instanceof ApiError || (signal.aborted && !context.signal.aborted))) throw error
+    })
   return examples.flatMap(example => known.get(keyOf(example)) ?? [])
-}
-
-/** Returns undefined if the jobs fail or take too long. The next status tries again. */
-async function ifPossible<T>(context: BrokerContext, work: (run: RunJob) => Promise<T>): Promise<T | undefined> {
-  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(SQL_WAIT_MS)])
-  try {
-    return await work(job => inJob({ ...context, signal }, job))
-  } catch (error) {
-    if (!(error instanceof SqlError || error instanceof ApiError || (signal.aborted && !context.signal.aborted))) throw error
-    return undefined
-  }
 }

@@ -193,7 +193,7 @@ async function alter(input: Checked<'PATCH /derived-topics/:topic'>, context: Br
     topic,
     (current, state) => {
       if (query !== null && feeds(name, query.sources, state)) return cycle(name)
-      return { ...inState(current, current.state === 'paused' ? 'paused' : 'running'), ...query, ...(onError && { onError }) }
+      return { ...unstopped(current), ...query, ...(onError && { onError }) }
     },
     'altered',
     context,
@@ -205,12 +205,11 @@ async function alter(input: Checked<'PATCH /derived-topics/:topic'>, context: Br
 /** Makes the caller the owner, whose rights must have been checked. A stopped topic runs again. */
 export async function takeOver(topic: TopicRecord, context: BrokerContext): Promise<void> {
   const { principal, clientHost: host } = context.caller
-  const owned = (current: Derivation): Derivation => ({
-    ...inState(current, current.state === 'paused' ? 'paused' : 'running'),
-    owner: principal.name,
-    host,
-  })
-  await change(topic, owned, 'got another owner', context)
+  await change(topic, current => ({ ...unstopped(current), owner: principal.name, host }), 'got another owner', context)
+}
+
+function unstopped(derivation: Derivation): Derivation {
+  return inState(derivation, derivation.state === 'paused' ? 'paused' : 'running')
 }
 
 /** Checks a new query against the topic and its descendants, and changes nothing. */

@@ -10,6 +10,7 @@ import type { Asking } from '../../../calls/calls.ts'
 import { LocalConnection } from '../../../calls/local-connection.ts'
 import type { LocalParts } from '../../../calls/local-connection.ts'
 import { derivedHost, derivedIdOf } from '../../../security/derived-clients.ts'
+import type { Place } from '../kafka/partitions.ts'
 import type { LeftOut } from './left-out.ts'
 
 /** The progress in one partition of a source. */
@@ -35,6 +36,10 @@ export function connectAs(topicId: TopicId, { owner, host }: Pick<Derivation, 'o
     clientHost: derivedHost(topicId, host),
     clientId: 'bayou-derive',
   })
+}
+
+export function placesIn({ name: topic, partitions }: TopicRecord): Place[] {
+  return Array.from({ length: partitions }, (_, partition) => ({ topic, partition }))
 }
 
 /** Returns the metadata for a committed offset. The id distinguishes the source from an earlier topic of the same name. */

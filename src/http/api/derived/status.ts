@@ -15,7 +15,7 @@ import type { DerivedTopic } from '../contract/derived.ts'
 import { LATEST, offsetsAt } from '../kafka/partitions.ts'
 import { fieldWarnings } from './field-warnings.ts'
 import { chainOf, failureWarnings, hidingSources, lacksOf } from './lacks.ts'
-import { connectAs, positionsOf } from './progress.ts'
+import { connectAs, placesIn, positionsOf } from './progress.ts'
 import type { Position } from './progress.ts'
 import { historyWarnings } from './retention.ts'
 
@@ -107,8 +107,7 @@ async function progressIn(
   using kafka = connectAs(topic.id, topic.derivation!, context.parts)
   const asOwner = { ...context, kafka }
   try {
-    const places = Array.from({ length: record.partitions }, (_, partition) => ({ topic: record.name, partition }))
-    const ends = await offsetsAt(asOwner, places, LATEST, { isCommitted: true })
+    const ends = await offsetsAt(asOwner, placesIn(record), LATEST, { isCommitted: true })
     const positions = await positionsOf(asOwner, topic, record, false)
     const lag = positions.reduce((sum, { offset }, partition) => sum + Math.max(0, ends[partition]! - offset), 0)
     return { name: record.name, lag, failed: positions.reduce((sum, { failed }) => sum + failed, 0), positions }

@@ -8,10 +8,7 @@ import { nodesOf } from './tree.ts'
 
 export interface BoundType {
   readonly id: string
-  readonly type_info?: {
-    readonly child_types?: readonly { readonly first: string }[]
-    readonly child_type?: BoundType
-  }
+  readonly type_info?: { readonly child_types?: readonly { readonly first: string }[] }
 }
 
 /** The parts of `json_serialize_plan` that are read: of operators, then of expressions. */

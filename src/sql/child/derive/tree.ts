@@ -96,6 +96,13 @@ export function selectsOf(query: Node): Node[] {
   return query.type === 'SET_OPERATION_NODE' ? query.children!.flatMap(selectsOf) : [query]
 }
 
+/** The items of a SELECT, with the replacements of its stars. */
+export function itemsOf({ select_list: items = [] }: Node): Node[] {
+  return items.flatMap<Node>(item =>
+    item.class === 'STAR' ? (item.replace_list ?? []).map(({ key, value }) => ({ ...value, alias: key })) : item,
+  )
+}
+
 /** Returns the items that name the columns of a query, up to its first star. */
 export function leadingItemsOf({ select_list: items, children = [] }: Node): Node[] {
   const star = items?.findIndex(item => item.class === 'STAR')

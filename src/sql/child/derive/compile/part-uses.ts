@@ -8,7 +8,7 @@ import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import type { UsedField } from '../../../derive/plan.ts'
 import type { SqlError } from '../../../errors.ts'
 import { folded } from '../../../sql-text.ts'
-import { aliasOf, leadingItemsOf, literalOf, nameOf, namesIn, nodesOf, refusal, selectsOf } from '../tree.ts'
+import { aliasOf, itemsOf, leadingItemsOf, literalOf, nameOf, namesIn, nodesOf, refusal, selectsOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import { itemOf } from '../typed-fields.ts'
 import { isLambda, parametersIn } from './text-syntax.ts'
@@ -182,13 +182,6 @@ function holdersIn(fields: readonly UsedField[]): UsedField[] {
     const { type } = innermost(field)
     return hasDecodedFields([field]) ? [field, ...(typeof type === 'object' ? holdersIn(type) : [])] : []
   })
-}
-
-/** The items of a SELECT, with the replacements of its stars. */
-function itemsOf({ select_list: items = [] }: Node): Node[] {
-  return items.flatMap<Node>(item =>
-    item.class === 'STAR' ? (item.replace_list ?? []).map(({ key, value }) => ({ ...value, alias: key })) : item,
-  )
 }
 
 /** Returns the outermost expressions within a node. Of the subquery of an expression, these are the items. */

@@ -4,7 +4,7 @@
  * failing ones, which takes a hundred times as long.
  */
 import { hiddenPrefix, rowName } from '../../../derive/plan.ts'
-import { call, column, conjunctsOf, integer, operator, selectOf } from '../tree.ts'
+import { call, column, conjunctsOf, integer, itemsOf, operator, selectOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /**
@@ -12,12 +12,10 @@ import type { Node } from '../tree.ts'
  * its record. A probe may fail to bind in DuckDB, for example if an expression has a subquery.
  */
 export async function probeOf(query: Node, isInUnion: boolean, sqlOf: (select: Node) => Promise<string>): Promise<string | null> {
-  const { from_table: from, select_list: items = [] } = query
+  const { from_table: from } = query
   if (from?.qualified_name?.path?.[0]?.startsWith(hiddenPrefix) !== true) return null
   const conditions = conjunctsOf(query['where_clause'] as Node | undefined)
-  const values = items.flatMap(item =>
-    item.class === 'STAR' ? (item.replace_list ?? []).map(({ value }) => value) : { ...item, alias: '' },
-  )
+  const values = itemsOf(query).map(item => ({ ...item, alias: '' }))
   // One value for each WHERE condition and one for the whole select list: NULL after an error, otherwise a struct.
   const tried = [...conditions.map(condition => [condition]), values].map((all, at): Node => ({
     ...operator('OPERATOR_TRY', call('row', ...all, integer(0))),
