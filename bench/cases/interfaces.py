@@ -199,7 +199,10 @@ def queries():
     figures["search"] = busy / idle
     figures["queryAckMs"] = beside_writes(lambda: [group() for _ in range(5)])[1]
     figures["exportAckMs"] = beside_writes(lambda: run(bayou("sql", "FROM rides")))[1]
-    figures["twoQueries"] = wall(lambda: list(pool.map(lambda _: group(), range(2)))) / wall(group)
+    both = lambda: list(pool.map(lambda _: group(), range(2)))
+    # The first pair starts the second query process.
+    both()
+    figures["twoQueries"] = wall(both) / wall(group)
     rows = f"SELECT ride, rider, city, began, fare, metres, member, note, bike, stops FROM {scan('rides')}"
     figures["value"] = cpu(lambda: sql("SELECT max(value) FROM rides")) / duck(f"SELECT max(to_json(r)::VARCHAR) FROM ({rows}) r")
 
