@@ -88,14 +88,15 @@ export function derive(command: Command, cli: Cli): void {
     printStatus(session, await session.api.call('GET /derived-topics/:topic', { topic })),
   )
 
-  const errors = named('errors', 'show the most recent source records that failed').option(
+  const errors = named('errors', 'show the most recent source records that failed and were skipped').option(
     '-n, --limit <number>',
     'maximum number of records to show (default: 20)',
     wholeNumber,
   )
   onBroker(errors, cli, async ({ api, terminal, show }, { limit }: { limit?: number }, topic: string) => {
     const found = await api.call('GET /derived-topics/:topic/errors', { topic, limit })
-    show(found, () => (found.failures.length === 0 ? terminal.line('No record has failed.') : printFailures(terminal, found.failures)))
+    const none = `No record has been skipped. For one that has stopped the topic, see: bayou derive status ${topic}`
+    show(found, () => (found.failures.length === 0 ? terminal.line(none) : printFailures(terminal, found.failures)))
   })
 
   const alter = withQuery(

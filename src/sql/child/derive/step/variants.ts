@@ -213,7 +213,7 @@ function withoutHints(options: Typing['options'], changes: readonly Change[]): T
 export function unreadFault(reason: DocumentFailure, explains: boolean): Fault {
   if (typeof reason !== 'string') return { kind: 'type', field: reason[0]!.path.join('.') }
   const kind = reason === 'unknown-schema' || reason === 'registry' ? 'schema' : 'unreadable'
-  return { kind, ...(explains && { detail: unreadTexts[reason] ?? 'It is no JSON object, and no value of its schema.' }) }
+  return { kind, ...(explains && { detail: unreadTexts[reason] ?? 'The value is neither a JSON object nor valid for its schema.' }) }
 }
 
 const unreadTexts: Readonly<Record<string, string>> = {
