@@ -14,7 +14,7 @@ const garbagePercent = 40
 /**
  * Name of V8's helper threads, which mark the heap and compile, and how many steps of nice(2) their priority is below the main thread's.
  */
-const helperThread = 'V8Worker'
+const helperThread = 'node-V8Worker'
 const helperSteps = 5
 
 /** Must be called before worker threads start, so that their heaps use the same flags. V8 ignores flags that it does not know. */

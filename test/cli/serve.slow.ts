@@ -110,7 +110,7 @@ test('threads that mark the heap step back behind the one that answers clients',
     priorities.set(key, [...(priorities.get(key) ?? []), Number(fields[16])])
   }
   const [main] = priorities.get('main')!
-  const helpers = priorities.get('V8Worker') ?? []
+  const helpers = priorities.get('node-V8Worker') ?? []
   assert.ok(helpers.length > 0)
   assert.deepEqual(new Set(helpers), new Set([Math.min(19, main! + 5)]))
 })
