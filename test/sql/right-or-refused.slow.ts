@@ -106,6 +106,15 @@ test('a field of several types is seen whole, or the refusal says how to read it
   assert.deepEqual([rows, warnings.length], [[[0]], 1])
 })
 
+test('a pattern that takes only some columns of a field is refused', async () => {
+  await mixed('picked', [{ id: 1, n: 1 }], [{ id: 2, n: 'n/a' }])
+  for (const items of ["count(COLUMNS('^n$'))", "COLUMNS('^(n)$') AS 'm'", "COLUMNS(['n'])", "COLUMNS(lambda c: c = 'n')", "p.* LIKE 'n'"])
+    assert.deepEqual(await advised(`SELECT ${items} FROM (FROM picked) p`, /"n_string"/), [], items)
+  await expect("SELECT count(COLUMNS('^n')), sum(COLUMNS('^id$')) FROM picked", [1, 1, 3])
+  await expect(`SELECT count(COLUMNS('^n$')) FROM picked WHERE "offset" < 2`, [1])
+  await expect("SELECT count(COLUMNS('^x$')), count(COLUMNS(['x', 'id'])) FROM picked, range(1) r(x)", [3, 2, 3])
+})
+
 test('a boolean beside other values is cast to a number', async () => {
   await mixed('flags', [{ f: true }, { f: true }, { f: false }], [{ f: 1 }, { f: 'unknown' }])
   await expect('SELECT sum(TRY_CAST(f AS INTEGER)), count(f) FROM flags', [3, 5])

@@ -72,12 +72,20 @@ export async function tableUsesOf(
   const query = child(statement, 'node')
   takeAll(walk.query(query, { ...none, ctes: new Map() }))
   for (const [use, conditions] of walk.conditions) use.filter = await textOf(connection, conditions)
+  for (const [node, tables] of walk.patterns) {
+    const select = await faithfulPrintOf(connection, selectOf([JSON.parse(JSON.stringify(node, withoutTable)) as Node]))
+    for (const { use } of select === null ? [] : tables) use.patterns.push(select!)
+  }
   const uses = walk.uses.map(use => ({ ...use, paths: distinct(use.paths), stars: distinct(use.stars), ordered: distinct(use.ordered) }))
   const shorter = uses.map(use => ({ ...use, mentions: [] }))
   return (
     [uses, shorter].find(some => JSON.stringify(some).length <= LENGTH_MAX) ??
-    shorter.map(use => ({ ...use, paths: [], stars: [[]], rowNames: [], decoded: [], ordered: [] }))
+    shorter.map(use => ({ ...use, paths: [], stars: [[]], patterns: [], rowNames: [], decoded: [], ordered: [] }))
   )
+}
+
+function withoutTable(name: string, value: unknown): unknown {
+  return /^(query_location|alias$|relation_name$)/.test(name) ? undefined : value
 }
 
 function distinct<T>(items: readonly T[]): T[] {
@@ -87,6 +95,7 @@ function distinct<T>(items: readonly T[]): T[] {
 class Walk {
   readonly uses: Use[] = []
   readonly conditions = new Map<Use, Node[]>()
+  readonly patterns = new Map<Node, readonly OfferedTable[]>()
   /** What the parent of a node does with it. */
   readonly #roles = new Map<Node, Partial<Mention>>()
   /** The operands of the conditions that each row of a table must pass. */
@@ -169,6 +178,7 @@ class Walk {
           paths: [],
           mentions: [],
           stars: [],
+          patterns: [],
           rowNames: [],
           decoded: [],
           ordered: [],
@@ -223,6 +233,7 @@ class Walk {
     for (const [operand, role] of rolesIn(node, isUnderCondition)) this.#roles.set(operand, role)
     if (node['class'] === 'STAR' || node['class'] === 'POSITIONAL_REFERENCE') takeAll(starOf(node, scope))
     const given = argumentsOf(node)
+    if (node['class'] === 'STAR' ? 'expr' in node : isStarFilter(node)) this.#pattern(node, scope)
     const first = ORDERING_FUNCTIONS.get(functionOf(node))
     if (first !== undefined) noteComparison(given.slice(first), scope)
     else if (/^COMPARE_(LESS|GREATER)/.test(String(node['type']))) noteComparison([child(node, 'left'), child(node, 'right')], scope)
@@ -242,6 +253,18 @@ class Walk {
     }
   }
 
+  #pattern(node: Node, scope: Scope): void {
+    const list = child(node, 'expr')
+    const names = functionOf(list) === 'list_value' ? argumentsOf(list).map(constantOf) : [null]
+    // A list may have the columns of several tables.
+    if (names.every(name => typeof name === 'string')) return this.#expression(names.map(columnRef), scope)
+    const { tables } = starOf(argumentsOf(node)[0] ?? node, scope)
+    this.patterns.set(
+      node,
+      tables.filter(({ innerTables = [] }) => innerTables.length === 0),
+    )
+  }
+
   #path(node: Node, scope: Scope): void {
     const names = namesOf(node)
     const { query_location: at, query_location_length: length } = node as { query_location?: number; query_location_length?: number }
@@ -254,6 +277,17 @@ class Walk {
     }
     if (names.length === 1) for (const { use, alias } of scope.tables) if (alias === folded(names[0]!)) use.rowNames.push(names[0]!)
   }
+}
+
+/** Whether it chooses columns by their names, as `* LIKE 'a%'` does. */
+function isStarFilter(node: Node): boolean {
+  const [star = {}, pattern = {}] = argumentsOf(node)
+  return (
+    star['class'] === 'STAR' &&
+    star['columns'] !== true &&
+    /~~|like_escape$|^regexp_full_match$/.test(functionOf(node)) &&
+    constantOf(pattern) !== null
+  )
 }
 
 function mentionOf(path: readonly string[]): Mention {

@@ -24,6 +24,7 @@ import {
   columnNameHints,
   escapeLacks,
   keyLacks,
+  patternLacks,
   siblingLacks,
   siblingsOf,
   spellingLacks,
@@ -297,6 +298,7 @@ async function columnLacks(parts: FieldParts, view: TopicView, isOpen: (column: 
     const unseen = ofUnions.filter(({ column, other }) => written.includes(column) || !used.includes(other))
     return await siblingLacks(job, view, [...siblingsOf(written, all, changes, isOpen), ...unseen], all)
   })
+  await add('The patterns', () => patternLacks(job, view, named, all, changes))
   await add('The values', () => asBytesLacks(job, view, named, services))
   const ofOtherFormat = view.progress === null ? null : staleRowsOf(view, hasOtherFormat(view))
   if (ofOtherFormat !== null && !hasLacks())

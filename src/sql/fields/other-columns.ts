@@ -1,6 +1,7 @@
 /** Finds that the values of a field are in another column than the one that a statement names. */
 import { typingProgress } from '../../../storage/delta/typing-progress.ts'
 import { columnName, fieldName, keyColumn } from '../../../storage/values/value-fields.ts'
+import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import {
@@ -68,6 +69,35 @@ export async function siblingLacks(job: Job, view: TopicView, pairs: readonly Co
         ),
     ),
   }
+}
+
+/** Finds that a pattern, as in `COLUMNS('^amount$')`, takes a field's main column without its others. */
+export async function patternLacks(
+  job: Job,
+  view: TopicView,
+  named: readonly NamedColumn[],
+  all: readonly Column[],
+  changes: readonly SchemaChange[],
+): Promise<Findings> {
+  const top = named.flatMap(({ column }) => (pathIn(view, column)?.length === 1 ? column : []))
+  const pairs: ColumnPair[] = []
+  for (const select of new Set(view.uses.flatMap(({ patterns }) => patterns))) {
+    if (top.every(column => siblingsOf([column], all, changes).length === 0)) break
+    try {
+      const names = new Set((await job.select(`DESCRIBE ${select} FROM ${view.name}`, view.columns.length)).rows.map(([name]) => name))
+      pairs.push(
+        ...siblingsOf(
+          top.filter(column => names.has(column.names.at(-1)!)),
+          all,
+          changes,
+        ),
+      )
+    } catch (error) {
+      // The pattern is for another table of a join.
+      if (!(error instanceof SqlError && /No matching columns|empty set of columns/.test(error.message))) throw error
+    }
+  }
+  return { lacks: (await siblingLacks(job, view, pairs, all)).lacks ?? [] }
 }
 
 /** A cast sees all columns of a field (`whole-fields.ts`), but not those of its other names. */

@@ -10,6 +10,8 @@ export interface TableUse {
   readonly mentions: readonly Mention[]
   /** For each use of all columns, as by `*`, the names of those that are left out, with ASCII letters in lower case. */
   readonly stars: readonly (readonly string[])[]
+  /** For each choice of columns by a pattern, as by `COLUMNS('^a')`, a SELECT of it without FROM. It also counts among `stars`. */
+  readonly patterns: readonly string[]
   /** Names that stand for the whole row, unless the table has such a column. */
   readonly rowNames: readonly string[]
   /** Columns that are passed to `decode`. */
