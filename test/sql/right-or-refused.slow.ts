@@ -211,6 +211,25 @@ test('a cast that escapes, an unknown schema and an ignored since are refused', 
   await expect('SELECT count(*), count(value) FROM gaps', [3, 3])
 })
 
+test('a cast that escapes the value of a header is refused', async () => {
+  await create('headed', ['{"id":0}'])
+  const records = ['Bonn', 'Köln'].map(value => ({ key: 'k', value: '{"id":1}', headers: [{ key: 'city', value }] }))
+  await api.call('POST /topics/:topic/records', { topic: 'headed', records })
+  for (const rows of [
+    'headed WHERE headers[1].value::VARCHAR',
+    'headed WHERE headers::VARCHAR',
+    "headed WHERE [h.value FOR h IN headers IF h.key = 'city'][-1] || ''",
+    'headed WHERE [h.value::TEXT FOR h IN headers][1]',
+    'headed, unnest(headers) u(h) WHERE h.value::VARCHAR',
+    '(SELECT unnest(headers, recursive := true) FROM headed) WHERE value::VARCHAR',
+    '(SELECT headers[1].value AS v FROM headed) WHERE v::VARCHAR',
+  ])
+    await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /A cast of "headers"/)
+  await expect('SELECT headers[1].value::VARCHAR FROM headed WHERE "offset" = 1', ['Bonn'])
+  await expect("SELECT max([decode(h.value, 'replace') FOR h IN headers]::VARCHAR) FROM headed", ['[Köln]'])
+  await expect('SELECT max(r.key::VARCHAR || h.key || decode(h.value)) FROM headed r, unnest(headers) u(h)', ['kcityKöln'])
+})
+
 test('a derived topic that is behind is waited for, and one that is not running is refused with its descendants', async () => {
   const sales = Array.from({ length: 5000 }, (_, id) => `{"id":${id}}`)
   await create('raw', sales)

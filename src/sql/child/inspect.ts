@@ -47,6 +47,7 @@ const TABLE_FUNCTIONS = new Set([
 const REFUSED_FUNCTIONS = new Set(['json_serialize_plan', 'stats', printedMessage])
 const FUNCTION_SCHEMAS = new Set(['system', 'main', 'pg_catalog'])
 const BYTES = ['key', 'value']
+const HEADERS = 'headers'
 const ONLY_QUERIES = 'SELECT, WITH, FROM, VALUES, DESCRIBE, SUMMARIZE, PIVOT, UNPIVOT and EXPLAIN are possible.'
 
 /** Rejects with SqlError, or with DuckDB's error for wrong syntax. */
@@ -66,12 +67,13 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   const references: TableReference[] = []
   const [readAsJson, castToText] = [new Set<string>(), new Set<string>()]
   const aliases: [alias: string, column: string][] = []
-  let parsesValue = false
+  let [parsesValue, hasItems] = [false, false]
   const visit = (node: Node, ctes: readonly string[]): void => {
     assertReading(node)
-    readAsJson.add(columnOf(jsonOperandOf(node) ?? castOperandOf(node, /^json$/i)))
-    for (const operand of textOperandsOf(node).flatMap(alternativesOf)) castToText.add(columnOf(operand))
-    if (node.alias !== undefined && node.column_names !== undefined) aliases.push([folded(node.alias), columnOf(node)])
+    readAsJson.add(sourceOf(jsonOperandOf(node) ?? castOperandOf(node, /^json$/i)))
+    for (const operand of textOperandsOf(node).flatMap(alternativesOf)) castToText.add(sourceOf(operand))
+    if (node.alias !== undefined && 'class' in node && sourceOf(node) !== '') aliases.push([folded(node.alias), sourceOf(node)])
+    hasItems ||= node['class'] === 'LAMBDA' || functionOf(node) === 'unnest'
     parsesValue ||= isDecodedValue(jsonOperandOf(node))
     const path = node.qualified_name?.path ?? []
     if (node.type === 'BASE_TABLE' && !namesCte(path, ctes)) {
@@ -98,24 +100,26 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   const byAlias = Map.groupBy(aliases, ([alias]) => alias)
   for (const names of [readAsJson, castToText])
     for (const name of names) for (const [, column] of byAlias.get(name) ?? []) names.add(column)
+  // After `unnest` and in a lambda, `value` may be that of a header.
+  const castsHeaders = [readAsJson, castToText].some(names => names.has(HEADERS) || (hasItems && names.has('value')))
   return {
     references,
     ...columnNamesOf(statements[0]!),
     readAsJson: BYTES.filter(name => readAsJson.has(name)),
     parsesValue,
     jsonNames: parsesValue ? jsonNamesIn(statements[0]!) : null,
-    castToText: BYTES.filter(name => castToText.has(name)),
+    castToText: [...BYTES.filter(name => castToText.has(name)), ...(castsHeaders ? [HEADERS] : [])],
     tableUses: await tableUsesOf(connection, statements[0]!, select.originalOffset),
   }
 }
 
 /**
- * Returns which of `key` and `value` may be bytes where a statement makes text or JSON of them. Others of these names, such as the columns
- * of `json_each`, differ by their type. The statement must have passed `inspect`, and its views must exist.
+ * Returns which of `key`, `value` and `headers` may be bytes where a statement makes text or JSON of them. Others of these names, such as
+ * the columns of `json_each`, differ by their type. The statement must have passed `inspect`, and its views must exist.
  */
 export async function bytesAsText(connection: DuckDBConnection, sql: string): Promise<string[]> {
   const plan = await planOf(connection, sql, false)
-  if (plan === null) return BYTES
+  if (plan === null) return [...BYTES, HEADERS]
   const conversions = ([...nodesOf(plan)] as PlanNode[]).filter(({ qname }) => /json|cast/.test(qname?.path.at(-1) ?? ''))
   // The arguments of a table function are the first expressions of its child.
   const operands = conversions.flatMap(({ children = [], input_table_types: types }) =>
@@ -126,7 +130,8 @@ export async function bytesAsText(connection: DuckDBConnection, sql: string): Pr
   // The plan has the name that a column had before an alias.
   const isText = (node: Node): boolean => functionOf(node) === 'decode' || textOperandsOf(node).length > 0
   const isAliased = nodesOf(await treeOf(connection, sql)).some(node => BYTES.includes(folded(node.alias ?? '')) && !isText(node))
-  return names.every(name => BYTES.includes(name) && !isAliased) ? names : BYTES
+  const found = names.every(name => BYTES.includes(name) && !isAliased) ? names : BYTES
+  return found.includes('value') ? [...found, HEADERS] : found
 }
 
 function columnNamesOf(statement: Node): Pick<Inspection, 'columnNames' | 'unsureNames'> {
@@ -218,6 +223,11 @@ function firstArgumentOf(node: Node): Node | undefined {
 
 function columnOf(node: Node | undefined): string {
   return folded(node?.column_names?.at(-1) ?? '')
+}
+
+/** Like `columnOf`, but an expression with `headers` in it counts as that column. */
+function sourceOf(node: Node | undefined): string {
+  return nodesOf(node).some(part => columnOf(part) === HEADERS) ? HEADERS : columnOf(node)
 }
 
 function isDecodedValue(node: Node | undefined): boolean {

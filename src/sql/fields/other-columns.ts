@@ -243,20 +243,25 @@ export async function keyLacks(job: Job, { topic, uses, table, rows, filter, val
   return values?.keyFormat === 'auto' && typingProgress(table.state!, values)?.stale.length === 0 ? { warnings: [text] } : { lacks: [text] }
 }
 
-/** Finds that a cast of `key` or `value` to text escapes some characters. `names` are those that the statement casts. */
+/** Finds that a cast of `key`, `value` or a header's value to text escapes some characters. `names` are those that the statement casts. */
 export async function escapeLacks(job: Job, view: TopicView, names: readonly string[]): Promise<Findings> {
   const found: Findings[] = []
   for (const name of names.filter(one => view.uses.some(({ paths }) => paths.some(([first]) => folded(first!) === one)))) {
-    const escaped = `SELECT 1 FROM ${view.name} WHERE ${view.filter} AND strlen("${name}"::VARCHAR) > octet_length("${name}") LIMIT 1`
-    if ((await job.select(escaped, 1, 'covered')).rowCount === 0) continue
+    const isHeaders = name === 'headers'
+    const condition = isHeaders ? `list_bool_or([${isEscaped("h['value']")} FOR h IN headers])` : isEscaped(identifier(name))
+    if ((await job.select(`SELECT 1 FROM ${view.name} WHERE ${view.filter} AND ${condition} LIMIT 1`, 1, 'covered')).rowCount === 0)
+      continue
+    const cure = isHeaders ? "[decode(h.value, 'replace') FOR h IN headers] has the texts" : `decode(${name}) is the text`
     found.push({
-      lacks: [
-        String.raw`A cast of "${name}" of ${view.topic} to text turns Köln into K\xC3\xB6ln and a quote into \x22. decode(${name}) is the text.`,
-      ],
-      choices: [[asUtf8(view, name)]],
+      lacks: [String.raw`A cast of "${name}" of ${view.topic} to text turns Köln into K\xC3\xB6ln and a quote into \x22. ${cure}.`],
+      choices: isHeaders ? [] : [[asUtf8(view, name)]],
     })
   }
   return joinedFindings(...found)
+}
+
+function isEscaped(bytes: string): string {
+  return `strlen(${bytes}::VARCHAR) > octet_length(${bytes})`
 }
 
 const JSON_OF_BYTES = 'The key and the value of a record are bytes: JSON functions need decode(value).'
