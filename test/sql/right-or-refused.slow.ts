@@ -130,6 +130,15 @@ test('a field beyond the limit of columns is read from the messages', async () =
   await expect('SELECT max(user) FROM "full"', ['ann'])
 })
 
+test('many fields without a column refuse only the statements that need one of them', async () => {
+  await create('crowded', ['{"id":1,"n":1,"note":"a"}'], { 'bayou.value.columns.max': '3' })
+  await rowsOf(api, 'SELECT count(*) FROM crowded')
+  const others = Array.from({ length: 60 }, (_, at) => [`field_${String.fromCodePoint(97 + (at % 26), 97 + Math.floor(at / 26))}`, at])
+  await send('crowded', ...others.map(entry => JSON.stringify(Object.fromEntries([['id', 1], entry]))), '{"id":1,"n":"n/a"}')
+  await expect('SELECT count(note), sum(id) FROM crowded', [1, 62])
+  await advised('SELECT count(n) FROM crowded', /"n": 1 /)
+})
+
 test('a text column with numbers and words is compared with numbers', async () => {
   await mixed('texts', [{ n: 'n/a' }, { n: 9 }, { n: '10' }, { n: 'none' }])
   await expect('SELECT count(*) FROM texts WHERE n > 9', [1])

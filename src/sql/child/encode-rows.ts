@@ -13,6 +13,7 @@ import { idHeaders } from '../../../storage/values/schema/schema-ids.ts'
 import type { TypedValues, ValueOptions } from '../../../storage/values/value-encoder.ts'
 import { joinedCounts } from '../../../storage/values/as-bytes-reasons.ts'
 import type { EncodedRows, RowsToEncode } from '../calls.ts'
+import { isMissedBy } from '../fields/columns.ts'
 
 /** The most bytes of records per file. A file is held in memory until it is complete. */
 const FILE_BYTES = 32 * 1024 * 1024
@@ -21,11 +22,16 @@ const FIRST_FILE_BYTES = 256 * 1024
 const BATCH_BYTES = 1024 * 1024
 const headerName = idHeaders.value.toString()
 
-export async function encodeRows(connection: DuckDBConnection, { sql, folder, options, isFirst }: RowsToEncode): Promise<EncodedRows> {
+export async function encodeRows(
+  connection: DuckDBConnection,
+  { sql, folder, options, isFirst, watched }: RowsToEncode,
+): Promise<EncodedRows> {
   await rm(folder, { recursive: true, force: true })
   await mkdir(folder)
   const columns = new RowColumns()
-  let values = deserialize(Buffer.from(options, 'base64')) as ValueOptions
+  const judged = new Map<string, boolean>()
+  const isWatched = (field: string): boolean => judged.getOrInsertComputed(field, () => isMissedBy(watched, field))
+  let values = { ...(deserialize(Buffer.from(options, 'base64')) as ValueOptions), ...(watched.length > 0 && { isWatched }) }
   const files: EncodedFile[] = []
   let encoder: BatchEncoder | null = null
   let [bytes, rowCount, isCut] = [0, 0, false]
@@ -57,7 +63,7 @@ export async function encodeRows(connection: DuckDBConnection, { sql, folder, op
     ...last,
     isFinal: !isCut && hasSameColumns && all.every(({ isFinal }) => isFinal),
     asBytes: joinedCounts(all.map(({ asBytes }) => asBytes)),
-    missed: joinedMisses(all.map(({ missed }) => missed)),
+    missed: [true, false].flatMap(kind => joinedMisses(all.map(({ missed }) => missed.filter(({ field }) => isWatched(field) === kind)))),
     wanted: [...new Set(all.flatMap(({ wanted }) => wanted))].slice(0, wantedMax),
   }
   return { ...selected, values: JSON.stringify(joined) }

@@ -2,6 +2,7 @@
 import { topicFields } from '../../../storage/delta/schema.ts'
 import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/json-text.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
+import { isRepeatedStep } from '../../../storage/values/repeats.ts'
 import { columnName, fieldName, keyColumn, keyOwner } from '../../../storage/values/value-fields.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
 import type { TableUse } from './table-use.ts'
@@ -65,6 +66,23 @@ export function messageColumns(fields: readonly DeltaField[]): Column[] {
 /** Returns the `key` of the columns for a path of fields. */
 export function keyOfFields(fields: readonly string[]): string {
   return fields.map((name, depth) => columnName(name, depth === 0).toLowerCase()).join(' ')
+}
+
+/** Equal for all spellings of a path with dots, and a prefix of the result for a path below it. */
+export function keyOfPath(path: string): string {
+  return `${keyOfFields(path.split('.'))} `
+}
+
+export type ColumnPlace = Pick<Column, 'fields' | 'steps'>
+
+/** Whether one of the columns lacks the values of a `MissedField`. */
+export function isMissedBy(columns: readonly ColumnPlace[], field: string): boolean {
+  const names = field.split('.').filter(step => !isRepeatedStep(step))
+  const path = keyOfPath(names.join('.').replaceAll('.*', ''))
+  return columns.some(({ fields, steps }) => {
+    const own = keyOfPath(fields.join('.'))
+    return path.startsWith(own) || (steps.some(step => typeof step !== 'string') && own.startsWith(path))
+  })
 }
 
 function columnsIn(fields: readonly DeltaField[], parent: Pick<Column, 'names' | 'fields' | 'steps'>): Column[] {

@@ -14,6 +14,7 @@ import type { Job } from '../job.ts'
 import { identifier, literal, typeText } from '../sql-text.ts'
 import { fieldsOf } from '../tables.ts'
 import { leavesOf, messageColumns } from './columns.ts'
+import type { ColumnPlace } from './columns.ts'
 import type { FieldServices } from './topic-view.ts'
 
 export interface DecodedRows extends Pick<TypedValues, 'asBytes' | 'missed'> {
@@ -23,6 +24,8 @@ export interface DecodedRows extends Pick<TypedValues, 'asBytes' | 'missed'> {
   readonly rowCount: number
   /** Whether the column limit is reached, so that a schema can get no further column. */
   readonly isFull: boolean
+  /** Whether `missed` names a field for watched columns that lack values, however many others it counts as `*`. */
+  readonly namesWatched: boolean
 }
 
 /** A SQL expression that identifies a row by its file and its position. */
@@ -39,11 +42,12 @@ export interface RowsToDecode {
   readonly from: string
   readonly limit?: number
   readonly scope?: Scope
+  readonly watched?: readonly ColumnPlace[]
 }
 
 export async function decodeRows(
   job: Job,
-  { from, limit = 2 ** 40, scope = 'all' }: RowsToDecode,
+  { from, limit = 2 ** 40, scope = 'all', watched = [] }: RowsToDecode,
   trial: Trial,
   { typing }: FieldServices,
 ): Promise<DecodedRows> {
@@ -57,6 +61,7 @@ export async function decodeRows(
       limit,
       scope,
       folder,
+      watched,
       options: serialize(options).toString('base64'),
       isFirst: calls++ === 0,
     })
@@ -73,5 +78,13 @@ export async function decodeRows(
   const leaves = leavesOf(messageColumns(fields))
   const leavesMax = config.format === 'auto' ? declaredColumnsMax : config.columnsMax
   const { asBytes, missed } = file.values
-  return { rows: identifier(folder), fields, rowCount: file.rows, asBytes, missed, isFull: leaves.length >= leavesMax - 1 }
+  return {
+    rows: identifier(folder),
+    fields,
+    rowCount: file.rows,
+    asBytes,
+    missed,
+    namesWatched: watched.length > 0,
+    isFull: leaves.length >= leavesMax - 1,
+  }
 }

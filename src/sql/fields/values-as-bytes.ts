@@ -11,14 +11,24 @@ import { STEP_ITEMS } from '../../../storage/tasks/time-slices.ts'
 import { countedMark, parseMarks, unmarkedMark } from '../../../storage/values/auto/marks.ts'
 import { anyScaleType } from '../../../storage/values/declared/declared-types.ts'
 import { parsedLack } from '../../../storage/values/lack-marks.ts'
-import type { MissReason } from '../../../storage/values/missed-fields.ts'
-import { isRepeatedStep } from '../../../storage/values/repeats.ts'
+import type { MissedField, MissReason } from '../../../storage/values/missed-fields.ts'
 import { isUnread, asBytesReasons } from '../../../storage/values/as-bytes-reasons.ts'
 import type { AsBytesReason } from '../../../storage/values/as-bytes-reasons.ts'
 import type { Job } from '../job.ts'
 import { identifier } from '../sql-text.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
-import { keyOfFields, leavesOf, messageColumns, pathText, startsWith, twinsOf, valueAt, valuesIn, withDescendants } from './columns.ts'
+import {
+  isMissedBy,
+  keyOfPath,
+  leavesOf,
+  messageColumns,
+  pathText,
+  startsWith,
+  twinsOf,
+  valueAt,
+  valuesIn,
+  withDescendants,
+} from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
 import { decodeRows, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
@@ -80,7 +90,7 @@ export async function asBytesLacks(job: Job, view: TopicView, named: readonly Na
   const config = view.values === undefined || view.values.format === 'bytes' ? view.auto : view.values
   const decoded = await decodeRows(
     job,
-    { from, limit, scope: 'covered' },
+    { from, limit, scope: 'covered', watched: neededAmong(view, named).map(({ column: { fields, steps } }) => ({ fields, steps })) },
     { topic, config, table: table.state?.metadata ?? null },
     services,
   )
@@ -119,11 +129,6 @@ function hasAllOf({ table: { state }, progress }: TopicView, files: readonly Tab
     return reason === 'type' || reason === 'number' ? field !== undefined && !isOf(field) : reason !== 'message'
   }
   return !progress.changing.some(isOf) && marksIn(files).values().every(isHarmless)
-}
-
-/** Equal for all spellings of a path with dots, and a prefix of the result for a path below it. */
-function keyOfPath(path: string): string {
-  return `${keyOfFields(path.split('.'))} `
 }
 
 /** How many messages of these files a check reads. */
@@ -210,32 +215,24 @@ async function untypedLacks(
   ]
 }
 
-/** Finds values that fit into no column even when they are encoded again. A star lacks none of them, if it includes `value`. */
+/** A star lacks no value if it includes `value`. */
+function neededAmong({ hasRecords }: TopicView, named: readonly NamedColumn[]): readonly NamedColumn[] {
+  return hasRecords ? named.filter(({ spelled }) => spelled !== null) : named
+}
+
+/** Finds values that fit into no column even when they are encoded again. */
 export function missLacks(view: TopicView, named: readonly NamedColumn[], decoded: DecodedRows): Findings {
-  const lacks = missTextsOf(view, view.hasRecords ? named.filter(({ spelled }) => spelled !== null) : named, decoded)
+  const lacks = missTextsOf(view, neededAmong(view, named), decoded)
   return lacks.length > 0 ? { lacks } : { warnings: missTextsOf(view, named, decoded) }
 }
 
-function missTextsOf(view: TopicView, named: readonly NamedColumn[], { missed, asBytes, isFull }: DecodedRows): string[] {
+function missTextsOf(view: TopicView, named: readonly NamedColumn[], { missed, namesWatched, asBytes, isFull }: DecodedRows): string[] {
   const hasStar = named.some(({ spelled }) => spelled === null)
-  const isNeeded = (field: string): boolean =>
-    (hasStar && view.hasRecords) ||
-    field === '*' ||
-    named.some(({ column: { fields, steps } }) => {
-      const [path, own] = [keyOfPath(field.replaceAll('.*', '')), keyOfPath(fields.join('.'))]
-      return path.startsWith(own) || (steps.some(step => typeof step !== 'string') && own.startsWith(path))
-    })
+  const columns = named.map(({ column }) => column)
+  const isNeeded = ({ field, reason }: MissedField): boolean =>
+    (hasStar && view.hasRecords) || (field === '*' && (!namesWatched || reason === 'ids')) || isMissedBy(columns, field)
   const misses = missed
-    .filter(
-      ({ field, reason }) =>
-        reason !== 'message' &&
-        isNeeded(
-          field
-            .split('.')
-            .filter(step => !isRepeatedStep(step))
-            .join('.'),
-        ),
-    )
+    .filter(miss => miss.reason !== 'message' && isNeeded(miss))
     .map(({ field, reason, values }) => `${identifier(field)}: ${values} ${missTexts[reason]}`)
   const hasParts = hasStar || named.some(({ column }) => column.children.length > 0)
   if (misses.length === 0 && isFull && hasParts && (asBytes.columns ?? 0) > 0)
