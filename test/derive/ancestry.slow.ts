@@ -254,11 +254,14 @@ scene('a receipt names a topic that was derived from a named one after the erasu
   await site.derive('below', 'mails')
   await site.call('PATCH', '/topics/mails/configs', { configs: { 'cleanup.policy': 'compact' } })
   const erased = site.erase('users')
-  // The growing pauses of `until` would miss this step.
-  while (!/lanes|done/.test((await site.call('GET', '/topics/below/erasures')).erasures[0]?.step)) await run.sleep(500)
+  // The growing pauses of `until` would miss these steps.
+  const reaching = async (topic: string, step: RegExp) => {
+    while (!step.test((await site.call('GET', `/topics/${topic}/erasures`)).erasures[0]?.step)) await run.sleep(500)
+  }
+  await reaching('below', /lanes|done/)
   // The erasure in this topic begins later, and so keeps that in users running.
   await site.derive('slow', 'users')
-  await site.until('/topics/mails/erasures', ({ erasures }) => erasures[0].step === 'done')
+  await reaching('mails', /done/)
   await site.derive('late', 'below')
   assert.notEqual((await site.call('GET', '/topics/users/erasures')).erasures[0].step, 'done')
   const notReached = await erased

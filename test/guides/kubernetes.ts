@@ -36,7 +36,7 @@ export async function walkKubernetes(reader: Reader): Promise<void> {
     const environment = { ...release.environmentOf(0), BAYOU_HTTP_TOKEN: token }
     const { config } = loadConfig({ flags: { '--config': 'bayou.yaml' }, environment, readFile: () => release.settingsFile })
     assert.equal(config['http.auth'], 'bearer')
-    const configs = { 'retention.ms': '2592000000', 'bayou.value.format': 'auto' }
+    const configs = { 'retention.ms': '2592000000' }
     assert.deepEqual(release.declarationsWith(config).topics, [{ name: 'orders', partitions: 12, configs, allowsDataLoss: false, line: 2 }])
     const values = parse(reader.text('# console.yaml')) as { serviceMonitor: object }
     assert.partialDeepStrictEqual(release.one('ServiceMonitor').spec.endpoints[0], values.serviceMonitor)

@@ -22,7 +22,7 @@ export const walks: Walks = {
     await reader.sh('tsc --noEmit --strict --skipLibCheck --module nodenext --types node billing.mts once.mts')
 
     await reader.sh('bayou serve --group-initial-rebalance-delay-ms 0')
-    const stop = reader.beside(reader.text('npx node'))
+    const stop = reader.beside(reader.text('node billing'))
     await reader.block('produce orders', { prints: /^\{"country":"fr","total":8\.5\}$/m })
     await stop()
     const hasLeftWithoutLag = { prints: /^Members +0\nLag +0$/m }

@@ -17,7 +17,7 @@ export async function checkFirstTable(reader: Reader): Promise<void> {
 export const walks: Walks = {
   async 'README.md'(reader) {
     // Without the block's `npm ci`, which would replace the packages of this checkout.
-    await reader.sh(/^npm start .*/m.exec(reader.text('npm start'))![0])
+    await reader.sh(/npm start.*/.exec(reader.text('npm start'))![0])
     const runQuick = () => reader.block("from 'kafkajs'", { prints: /^\{"country":"fr","amount":3\.5\}$/m })
     await runQuick()
     await reader.block('import DeltaTable', { soon: /^\[\{'offset': 0, 'country': 'fr', 'amount': 3\.5\}\]$/m })
@@ -87,7 +87,7 @@ export const walks: Walks = {
   },
 
   async 'docs/TROUBLESHOOTING.md'(reader) {
-    await reader.sh(`bayou serve\n${produceOrders}`)
+    await reader.sh(`bayou serve\nbayou topics create orders -c bayou.value.format=bytes\n${produceOrders}`)
     await reader.block('bayou doctor', { soon: /All brokers are ready[^]*^0 errors/m })
     await reader.inline('bayou doctor --broker', { soon: /accepts connections from this machine/ })
     await reader.inline('bayou table orders', { soon: /^Freshness +up to date[^]*^COLUMN WITH AUTO/m })

@@ -4,9 +4,7 @@ import type { Walks } from './walk.ts'
 export const walks: Walks = {
   async 'docs/COLUMNS.md'(reader) {
     await reader.sh('bayou serve --store s3://bucket')
-    await reader.block('bayou topics alter orders')
-    await reader.sh('bayou sql "SELECT country, amount, placed FROM orders"', { soon: /fr\W+3\.5\W+2026-03-01T10:00:00Z/ })
-    // Before the backfill has ended, the next message could make `amount` a string.
+    await reader.block('"placed"', { prints: /fr\W+3\.5\W+2026-03-01T10:00:00Z/ })
     await reader.inline('bayou table orders', { soon: /all rows have their columns[^]*amount\W+double/ })
     await reader.block('"amount":"unknown"', {
       replace: ['FROM orders"', 'FROM orders" || echo refused'],
@@ -54,6 +52,9 @@ export const walks: Walks = {
     const event = `'{"date": "2024-08-23 04:52:13.066217 -0400", "message": "0"}'`
     await reader.sh(`bayou serve\n${produce('timezone1', event)}\n${produce('timezone2', event)}`)
     await reader.block('bayou derive create', { prints: /with 1 partition\.[^]*(\{"utc_ms":1724403133066,"message":"0"\}\n){2}/ })
+    await reader.sh(`echo 'a|{"id":1,"total":2,"email":"a@example.org"}' | bayou produce orders -K '|'`)
+    for (const [at, query] of reader.text('NULL AS key').trim().split('\n').entries())
+      await reader.sh(`bayou derive create form${at} '${query}'`)
   },
 
   async 'docs/SCHEMAS.md'(reader) {

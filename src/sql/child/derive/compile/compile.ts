@@ -238,7 +238,7 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
     unlisted: uses.map(use => [...use.unlisted]),
     constructs: constructsIn(written),
     inMicroseconds: hasNanos ? cut : [],
-    cutsTimes: cut.length > 0,
+    cutsTimes: !hasNanos && cut.length > 0,
     leaves: leavesIn(
       parts,
       outputs,
