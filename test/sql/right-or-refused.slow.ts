@@ -128,6 +128,10 @@ test('a field beyond the limit of columns is read from the messages', async () =
   await send('full', '{"id":4,"issue":{"title":"a"},"user":"ann"}')
   await expect('SELECT max(issue.title), count(n) FROM "full"', ['a', 3])
   await expect('SELECT max(user) FROM "full"', ['ann'])
+  const older = `SELECT count(*) FROM "full" WHERE timestamp < '2021-01-01'`
+  await expect(older, [0])
+  await send('full', '{"id":5,"timestamp":"2020-05-01T10:00:00Z"}')
+  assert.deepEqual(await advised(older, /"timestamp" of full is ambiguous/), [[[1]], [[0]]])
 })
 
 test('many fields without a column refuse only the statements that need one of them', async () => {

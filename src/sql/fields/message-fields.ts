@@ -258,9 +258,10 @@ async function textLacks(
   const isParsed = (added?.columns.length ?? 0) > 0 || decodesValue
   const top = messageColumns(view.table.fields).map(({ names }) => names[0]!)
   found.push(
-    await check(parts, view, 'The names', async () =>
-      ambiguityLacks(view, storesBytes(view) ? await hiddenColumns(job, view, isParsed, services) : top, sql),
-    ),
+    await check(parts, view, 'The names', async () => {
+      const inValue = storesBytes(view) || hasFieldsBeyondLimit(view) ? await hiddenColumns(job, view, isParsed, services) : []
+      return ambiguityLacks(view, [...new Set([...top, ...inValue])], sql)
+    }),
     spellingLacks(
       view,
       namedIn(view).filter(({ column }) => isOpen(column)),
