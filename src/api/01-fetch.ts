@@ -26,8 +26,7 @@ import { derivedClientAt } from '../security/derived-clients.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { missingLogError } from '../topics/missing-log.ts'
 import { preferReplicas } from './routing/read-replicas.ts'
-import { countStartRead } from '../fetch/start-reads.ts'
-import { ownSoftware } from '../server/own-software.ts'
+import { noteFetch } from '../groups/start-reads.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 
 type TopicResult = FetchResponse['responses'][number]
@@ -236,7 +235,6 @@ function begin(reads: readonly PartitionFetch[], isolation: Isolation, broker: B
   const wantsPlaces = context.placesZone !== null && context.apiVersion >= BATCHES_SINCE
   // The query of a derived topic fetches permanently, so its fetches must not keep tables polled as those of consumers do.
   const isPassive = derivedClientAt(context.clientHost) !== null
-  const isConsumer = context.clientSoftware.name !== ownSoftware
   for (const read of reads) {
     read.wantsPlaces = wantsPlaces
     read.isPassive = isPassive
@@ -257,7 +255,7 @@ function begin(reads: readonly PartitionFetch[], isolation: Isolation, broker: B
       continue
     }
     const log = topic === null ? null : topics.partition(topic.id, read.partition)
-    if (log !== null && isConsumer) countStartRead(log, read.fetchOffset)
+    if (log !== null) noteFetch(log, read.fetchOffset, context)
     read.begin(log, topic === null && byId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, read.partition), isolation)
   }
 }

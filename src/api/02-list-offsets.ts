@@ -15,11 +15,10 @@ import { PacedTasks } from '../../storage/tasks/paced-tasks.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { CurrentEnds, refreshEnds } from '../fetch/current-ends.ts'
 import { epochProblem } from '../fetch/partition-fetch.ts'
-import { countEndLookup } from '../fetch/start-reads.ts'
+import { noteLookup } from '../groups/start-reads.ts'
 import { OWN_REPLICA, isMirrorLog, toldEnds } from '../fetch/told-ends.ts'
 import type { Ends } from '../fetch/told-ends.ts'
 import type { RequestContext } from '../server/handler.ts'
-import { ownSoftware } from '../server/own-software.ts'
 import { missingLogError } from '../topics/missing-log.ts'
 import { answerGroupsInSlices } from './common/in-slices.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
@@ -98,7 +97,7 @@ export const listOffsets: ApiHandler<ListOffsetsRequest, ListOffsetsResponse> = 
         const topic = broker.topics.byName(name)
         const log = topic === null ? null : broker.topics.partition(topic.id, partitionIndex)
         if (log === null) return { partitionIndex, errorCode: missingLogError(topic, partitionIndex) }
-        if (asked.timestamp === LATEST && replicaId !== OWN_REPLICA && context.clientSoftware.name !== ownSoftware) countEndLookup(log)
+        noteLookup(log, asked.timestamp === LATEST, context)
         const result = answer(asked, log, call)
         return context.apiVersion === 0 ? asList(result, asked, log, call) : result
       },

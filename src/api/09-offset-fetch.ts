@@ -35,7 +35,12 @@ export const offsetFetch: ApiHandler<OffsetFetchRequest, OffsetFetchResponse> = 
         asked.add(groupId)
         const copying = broker.links.copyOffsets(groupId, topics)
         if (copying !== null) await copying
-        const reply = await broker.groups.offsets.fetch(groupId, topics, request.requireStable, { memberId, memberEpoch, isOwn })
+        const reply = await broker.groups.offsets.fetch(groupId, topics, request.requireStable, {
+          memberId,
+          memberEpoch,
+          isOwn,
+          client: context,
+        })
         return { groupId, ...(reply.errorCode === KafkaError.NONE ? reply : failed(group, reply.errorCode, context)) }
       })
       return { groups }
@@ -43,7 +48,11 @@ export const offsetFetch: ApiHandler<OffsetFetchRequest, OffsetFetchResponse> = 
     const asked = request.topics?.map(({ name, partitionIndexes }) => ({ name, partitionIndexes, topicId: ZERO_UUID })) ?? null
     const copying = broker.links.copyOffsets(request.groupId, asked)
     if (copying !== null) await copying
-    const { errorCode, topics } = await broker.groups.offsets.fetch(request.groupId, asked, request.requireStable)
+    const { errorCode, topics } = await broker.groups.offsets.fetch(request.groupId, asked, request.requireStable, {
+      memberId: null,
+      memberEpoch: -1,
+      client: context,
+    })
     return errorCode === KafkaError.NONE ? { topics } : failed(request, errorCode, context)
   },
 

@@ -1,7 +1,7 @@
 /** The state that the coordinator keeps for one group of any type. */
 import type { Timer } from '../../storage/env.ts'
 import type { Owner } from '../quotas/shares.ts'
-import type { Beginnings } from './beginnings.ts'
+import type { Beginnings, Requester } from './beginnings.ts'
 import type { ConsumerGroup } from './consumer/types.ts'
 import type { RecordBytes } from '../internal-topics/record-codec.ts'
 import type { ManagedGroup } from './managed-group.ts'
@@ -95,6 +95,13 @@ export function isFree({ group, consumer, managed }: GroupEntry): boolean {
 /** Whether there is a consumer group with members. */
 export function hasConsumers(consumer: ConsumerGroup | null): consumer is ConsumerGroup {
   return consumer !== null && consumer.members.size > 0
+}
+
+/** Whether a member of the group has this client id and host. */
+export function hasMemberLike({ group, consumer }: GroupEntry, { clientId, clientHost }: Requester): boolean {
+  const members: Iterable<Omit<Requester, 'connectionId'>> =
+    consumer?.members.values().map(one => one.subscription) ?? group.members.values()
+  return Iterator.from(members).some(one => one.clientHost === clientHost && one.clientId === (clientId ?? ''))
 }
 
 /** Returns how many records `stateRecords` would return. */

@@ -15,13 +15,14 @@ import { CONSUMER_PROTOCOL_TYPE } from './classic/consumer-protocol.ts'
 import { admitCommit, admitTransactionalCommit } from './classic/group.ts'
 import { subscribedTopicsOf } from './classic/subscription.ts'
 import { admitConsumerFetch, subscribesTo } from './consumer/consumer-group.ts'
-import { isFree } from './group-entry.ts'
+import { hasMemberLike, isFree } from './group-entry.ts'
 import type { GroupEntry } from './group-entry.ts'
 import type { GroupPartitions } from './group-partitions.ts'
 import { REWRITE_SHARE } from './offset-table.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
 import type { GroupCoordinatorOptions, GroupMetrics, LeadershipCheck, Place, TopicIndex } from './ports.ts'
 import { Beginnings } from './beginnings.ts'
+import type { Requester } from './beginnings.ts'
 import { assignedPartitions, leftTopicsOf, recordsBehind, unassignedPartitions } from './progress.ts'
 import type { TopicProgress, TopicUse } from './progress.ts'
 import type { Producer } from './record-log.ts'
@@ -175,7 +176,7 @@ export class OffsetRequests {
     groupId: string,
     topics: readonly FetchTopic[] | null,
     requireStable: boolean,
-    member: { readonly memberId: string | null; readonly memberEpoch: number; readonly isOwn?: boolean } = {
+    member: { readonly memberId: string | null; readonly memberEpoch: number; readonly isOwn?: boolean; readonly client?: Requester } = {
       memberId: null,
       memberEpoch: -1,
     },
@@ -210,7 +211,9 @@ export class OffsetRequests {
     if (member.isOwn === true) return { errorCode: KafkaError.NONE, topics: replies.map(topic => this.#withBeginnings(entry, topic)) }
     // A member of the consumer protocol names itself, and asks only for partitions that it has just got.
     if (consumer !== null && member.memberId) (entry.beginnings ??= new Beginnings()).rebalanced()
-    await entry.beginnings?.watch(this.#uncommittedOf(entry, replies), this.#options)
+    const uncommitted = entry.beginnings === null ? [] : this.#uncommittedOf(entry, replies)
+    if (uncommitted.length > 0 && member.client !== undefined && hasMemberLike(entry, member.client))
+      await entry.beginnings?.watch(uncommitted, member.client, this.#options)
     return { errorCode: KafkaError.NONE, topics: replies }
   }
 

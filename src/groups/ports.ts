@@ -64,17 +64,20 @@ export interface Place {
   readonly partition: number
 }
 
-/** How often consumers have fetched the start of a log and asked for its end, and where it ends. */
+/** The consumer that a leader is to watch, and when it asked for its offsets. */
+export type WatchId = readonly [client: number, connection: number, askedMs: number]
+
 export interface StartReads {
-  readonly count: number
-  readonly endLookups: number
+  /** Null if no request has shown it. */
+  readonly began: 'start' | 'end' | null
+  /** The end of the log when the watch began. */
   readonly end: number
 }
 
 /** Asks the leaders of partitions about their logs. The results lack the partitions whose leader has not told. */
 export interface TopicLogs {
   startsOf<P extends Place>(places: readonly P[]): Promise<ReadonlyMap<P, number>>
-  startReadsOf(places: readonly Place[]): Promise<ReadonlyMap<Place, StartReads>>
+  startReadsOf(places: readonly Place[], id: WatchId): Promise<ReadonlyMap<Place, StartReads>>
   boundsOf(
     topicIds: ReadonlySet<TopicId>,
   ): Promise<{ of(topicId: TopicId, partition: number): { readonly logStartOffset: number; readonly highWatermark: number } | null }>

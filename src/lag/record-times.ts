@@ -6,8 +6,8 @@ import type { TimedOffset } from '../../storage/parquet/time-query.ts'
 import { isOwnDataFile } from '../../storage/paths.ts'
 import { PacedTasks } from '../../storage/tasks/paced-tasks.ts'
 import type { TopicId } from '../../storage/types.ts'
-import { startReadsOf } from '../fetch/start-reads.ts'
-import type { StartReads } from '../groups/ports.ts'
+import { startReadsOf } from '../groups/start-reads.ts'
+import type { StartReads, WatchId } from '../groups/ports.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Topics } from '../topics/topics.ts'
 
@@ -19,7 +19,7 @@ const SEARCHES_AT_ONCE = 16
 const LATE_MS_MIN = 3_600_000
 
 /** Without an offset, the record is not searched. */
-export type Question = readonly [topicId: TopicId, partition: number, fromOffset: number | null]
+export type Question = readonly [topicId: TopicId, partition: number, fromOffset: number | null, watch?: WatchId]
 
 export interface Answer {
   /** Where the first open transaction begins; null if there is none. */
@@ -28,7 +28,7 @@ export interface Answer {
   readonly next?: TimedOffset | 'none' | 'failed'
   /** How long after the timestamp of `next` its retention began to count, as for loaded history. */
   readonly lateMs?: number
-  /** Only without an offset in the question. A broker of 0.10.0 does not send it. */
+  /** Only with a watch in the question. A broker of 0.10.0 does not send it. */
   readonly startReads?: StartReads
 }
 
@@ -63,13 +63,13 @@ export class RecordTimes {
     )
   }
 
-  async #answer([topicId, partition, fromOffset]: Question): Promise<Answer | null> {
+  async #answer([topicId, partition, fromOffset, watch]: Question): Promise<Answer | null> {
     const log = this.#deps.topics.partition(topicId, partition)
     if (log === null) return null
     const openOffset = log.lastStableOffset < log.highWatermark ? log.lastStableOffset : null
-    if (fromOffset === null) return { openOffset, startReads: startReadsOf(log) }
+    if (watch !== undefined) return { openOffset, startReads: startReadsOf(log, watch, this.#deps.clock) }
     // A mirror may not have copied the record yet.
-    if (fromOffset >= log.highWatermark) return { openOffset }
+    if (fromOffset === null || fromOffset >= log.highWatermark) return { openOffset }
     try {
       const search = log.firstRecordFrom?.(fromOffset, () => this.#takeSearch())
       if (!search) return { openOffset }

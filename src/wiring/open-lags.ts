@@ -26,14 +26,15 @@ export function openLags(broker: Broker): { groupLags: GroupLags; recordTimes: R
 
 export function startReadsFrom(sources: Sources): TopicLogs['startReadsOf'] {
   const { ask } = leaderQuestions(sources)
-  return async places => {
+  return async (places, id) => {
     const found = new Map<Place, StartReads>()
     const byLeader = Map.groupBy(places, place => remoteLeaderOf(sources, place)?.broker.incarnation ?? null)
     const askAbout = async ([leader, all]: [Incarnation | null, Place[]]): Promise<void> => {
-      for (const some of inChunks(all, QUESTIONS_PER_REQUEST)) {
+      // The id makes a question up to twice as long.
+      for (const some of inChunks(all, QUESTIONS_PER_REQUEST / 2)) {
         const answers = await ask(
           leader,
-          some.map(({ topicId, partition }) => [topicId, partition, null]),
+          some.map(({ topicId, partition }) => [topicId, partition, null, id]),
         )
         for (const [at, answer] of answers?.entries() ?? []) if (answer?.startReads) found.set(some[at]!, answer.startReads)
       }

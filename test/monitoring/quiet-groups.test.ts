@@ -245,6 +245,39 @@ test('partitions without a commit count from where kafkajs began, in the metrics
   assert.match((await bayou({ BAYOU_BROKER: broker.address }, 'groups describe at-end')).out, /^Lag +4$/m)
 })
 
+test('other clients of a partition do not change where a group began, and hide no record if they share its client id', async t => {
+  const kafkaOf = (clientId = 'kafkajs') => new Kafka({ clientId, brokers: [broker.address], logLevel: logLevel.NOTHING })
+  async function consume(groupId: string, topic: string, how: 'at end' | 'at start' | 'paused' | 'seeks', clientId?: string) {
+    const consumer = kafkaOf(clientId).consumer({ groupId, maxWaitTimeInMs: 300 })
+    t.after(() => consumer.disconnect())
+    await consumer.subscribe({ topic, fromBeginning: how === 'at start' || how === 'paused' })
+    if (how === 'paused') consumer.on(consumer.events.GROUP_JOIN, () => consumer.pause([{ topic }]))
+    await consumer.run({ autoCommit: false, eachMessage: async () => {} })
+    if (how === 'seeks') consumer.seek({ topic, partition: 0, offset: '0' })
+  }
+  for (const name of ['monitored', 'mixed', 'replayed', 'sought']) await topicWithOldRecords(name)
+  const monitor = kafkaOf().admin()
+  t.after(() => monitor.disconnect())
+  await monitor.connect()
+  await Promise.all([
+    consume('paused-monitored', 'monitored', 'paused'),
+    consume('paused-beside-end', 'mixed', 'paused'),
+    consume('start-beside-end', 'replayed', 'at start', 'replay'),
+    consume('seeks-start', 'sought', 'seeks'),
+  ])
+  await Promise.all([
+    consume('end-monitored', 'monitored', 'at end'),
+    consume('end-beside-paused', 'mixed', 'at end'),
+    consume('end-beside-start', 'replayed', 'at end'),
+  ])
+  await consume('second-start', 'replayed', 'at start', 'replay')
+  await monitor.fetchTopicOffsets('monitored')
+  const lagsOf = (...groups: string[]) => Promise.all(groups.map(async group => (await api.call('GET /groups/:group', { group })).lag))
+  for (const group of ['end-monitored', 'end-beside-paused', 'end-beside-start'])
+    await eventually(`no lag of ${group}`, async () => (await lagsOf(group))[0] === 0)
+  assert.deepEqual(await lagsOf('paused-monitored', 'paused-beside-end', 'start-beside-end', 'seeks-start'), [2, 2, 2, 2])
+})
+
 test('a consumer that assigns itself one partition raises no alert for the others', async () => {
   await cluster.createTopic('shared', broker, 2)
   for (const offset of [2, 4]) {
@@ -261,7 +294,7 @@ test('a consumer that assigns itself one partition raises no alert for the other
   assert.equal((await shown('own-choice', 'shared')).cause, 'no-member')
 })
 
-test('a group at the end is not stuck if another consumer reads the start during its rebalance', async () => {
+test('a group at the end is not stuck if a consumer with its client id reads the start during its rebalance', async () => {
   const [groupId, name] = ['tail', 'settings']
   await cluster.createTopic(name, broker, 2)
   for (const partition of [0, 1]) await write(name, DAY_MS, partition)
@@ -272,16 +305,22 @@ test('a group at the end is not stuck if another consumer reads the start during
   const hasLag = (lag: number) =>
     eventually(`a lag of ${lag}`, async () => (await api.call('GET /groups/:group', { group: groupId })).lag === lag)
   await askForOffsets()
-  await client.send(ListOffsets, 7, { replicaId: -1, topics: [{ name, partitions: [{ partitionIndex: 1, timestamp: -1 }] }] })
+  // As a client does that has a separate connection to its coordinator, and looks up both ends.
+  const toLeader = await broker.connect()
+  const fetchAt = (fetchOffset: number) =>
+    toLeader.send(Fetch, 12, {
+      maxWaitMs: 0,
+      minBytes: 0,
+      topics: [{ topic: name, partitions: [{ partition: 1, fetchOffset, partitionMaxBytes: 1000 }] }],
+    })
+  for (const timestamp of [-1, -2])
+    await toLeader.send(ListOffsets, 7, { replicaId: -1, topics: [{ name, partitions: [{ partitionIndex: 1, timestamp }] }] })
+  await fetchAt(2)
   await hasLag(0)
   assert.equal((await shown(groupId, name)).records, '0')
 
   await askForOffsets()
-  await client.send(Fetch, 12, {
-    maxWaitMs: 0,
-    minBytes: 0,
-    topics: [{ topic: name, partitions: [{ partition: 1, fetchOffset: 0, partitionMaxBytes: 1000 }] }],
-  })
+  await fetchAt(0)
   await hasLag(2)
   await shown(groupId, name)
   aheadMs += 600_000
