@@ -48,18 +48,17 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
   /** By version and key, the deletion vector that a file had when that version removed it. */
   const vectorsBefore = new Map<string, DeletionVector>()
   const claimedAt = new Set<number>()
+  /** For a file that another writer has rewritten, the newest files that may have its rows. */
+  const copiedTo = new Map<string, readonly string[]>()
   let foundAt = table.checkpoint.version
   for await (const found of readCommits(deps, table.location, foundAt, 0)) {
     const { version, commit } = found
     const origin = originOf(commit, version)
-    /** This commit if it is an update, and those that have copied its rows. */
-    const updating = new Set(updatesRows(commit) ? [commit] : [])
     for (const add of commit.adds) {
       const later = removedBy.get(keyOf(add))
       if (later === undefined) continue
       removedBy.delete(keyOf(add))
       added.set(keyOf(add), add)
-      if (updating.has(commit) && copiesRows(later.commit)) updating.add(later.commit)
       if (add.deletionVector !== undefined) vectorsBefore.set(`${later.version} ${keyOf(add)}`, add.deletionVector)
       if (origin.kind === 'appended' && copiesRows(later.commit) && parseStats(add.stats).range.kind === 'known')
         claimedAt.add(later.version)
@@ -72,7 +71,12 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
     const adds = commit.adds.filter(add => unknown.delete(keyOf(add)))
     for (const add of adds) origins.set(add, origin)
     if (isEdit(commit)) snapshot.foreign.editedAt = Math.max(snapshot.foreign.editedAt, version)
-    for (const add of [...updating].flatMap(one => one.adds)) snapshot.provideUpdate(keyOf(add), version)
+    if (copiesRows(commit)) {
+      const written = commit.adds.map(keyOf)
+      const newest = [...new Set([...new Set(written.map(key => copiedTo.get(key) ?? key))].flat())]
+      for (const key of commit.removes.map(keyOf)) copiedTo.set(key, newest)
+      for (const key of updatesRows(commit) ? [...written, ...newest] : []) snapshot.provideUpdate(key, version)
+    }
     if (adds.length > 0 && origin.kind === 'appended') foundAt = version
     const isUnread = ownLeft > 0 && version <= unreadAt!
     if (isOwnCommit(commit)) ownLeft -= Number(isUnread)
