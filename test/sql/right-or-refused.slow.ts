@@ -236,11 +236,17 @@ test('a cast that escapes the value of a header is refused', async () => {
     'headed, unnest(headers) u(h) WHERE h.value::VARCHAR',
     '(SELECT unnest(headers, recursive := true) FROM headed) WHERE value::VARCHAR',
     '(SELECT headers[1].value AS v FROM headed) WHERE v::VARCHAR',
+    "headed, unnest(headers) u(h) WHERE h['value']::VARCHAR",
+    'headed, unnest(headers) u(h) WHERE h::VARCHAR',
+    "headed WHERE [h['value']::VARCHAR FOR h IN headers][1]",
+    '(SELECT headers AS hs FROM headed) WHERE hs[1].value::VARCHAR',
+    "(SELECT map_from_entries(headers) AS m FROM headed) WHERE m['city']::VARCHAR",
   ])
     await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /A cast of "headers"/)
   await expect('SELECT headers[1].value::VARCHAR FROM headed WHERE "offset" = 1', ['Bonn'])
   await expect("SELECT max([decode(h.value, 'replace') FOR h IN headers]::VARCHAR) FROM headed", ['[Köln]'])
   await expect('SELECT max(r.key::VARCHAR || h.key || decode(h.value)) FROM headed r, unnest(headers) u(h)', ['kcityKöln'])
+  await expect("SELECT max([h['key'] || decode(h['value']) FOR h IN headers IF h.key = 'city'][1]) FROM headed", ['cityKöln'])
 })
 
 test('a derived topic that is behind is waited for, and one that is not running is refused with its descendants', async () => {

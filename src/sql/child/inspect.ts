@@ -67,13 +67,16 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   const references: TableReference[] = []
   const [readAsJson, castToText] = [new Set<string>(), new Set<string>()]
   const aliases: [alias: string, column: string][] = []
-  let [parsesValue, hasItems] = [false, false]
+  /** The names that may stand for a header or its value, after `unnest` and in a lambda. */
+  const items = new Set<string>()
+  let parsesValue = false
   const visit = (node: Node, ctes: readonly string[]): void => {
     assertReading(node)
     readAsJson.add(sourceOf(jsonOperandOf(node) ?? castOperandOf(node, /^json$/i)))
     for (const operand of textOperandsOf(node).flatMap(alternativesOf)) castToText.add(sourceOf(operand))
     if (node.alias !== undefined && 'class' in node && sourceOf(node) !== '') aliases.push([folded(node.alias), sourceOf(node)])
-    hasItems ||= node['class'] === 'LAMBDA' || functionOf(node) === 'unnest'
+    if (node['class'] === 'LAMBDA' || functionOf(node) === 'unnest') items.add('value')
+    for (const name of itemNamesOf(node)) items.add(folded(name))
     parsesValue ||= isDecodedValue(jsonOperandOf(node))
     const path = node.qualified_name?.path ?? []
     if (node.type === 'BASE_TABLE' && !namesCte(path, ctes)) {
@@ -100,8 +103,7 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   const byAlias = Map.groupBy(aliases, ([alias]) => alias)
   for (const names of [readAsJson, castToText])
     for (const name of names) for (const [, column] of byAlias.get(name) ?? []) names.add(column)
-  // After `unnest` and in a lambda, `value` may be that of a header.
-  const castsHeaders = [readAsJson, castToText].some(names => names.has(HEADERS) || (hasItems && names.has('value')))
+  const castsHeaders = [readAsJson, castToText].some(names => names.has(HEADERS) || !names.isDisjointFrom(items))
   return {
     references,
     ...columnNamesOf(statements[0]!),
@@ -225,8 +227,15 @@ function columnOf(node: Node | undefined): string {
   return folded(node?.column_names?.at(-1) ?? '')
 }
 
-/** Like `columnOf`, but an expression with `headers` in it counts as that column. */
+/** The parameters of a lambda, or the names that the columns of a table function get. */
+function itemNamesOf(node: Node): readonly string[] {
+  if (node.type === 'TABLE_FUNCTION') return (node['column_name_alias'] ?? []) as string[]
+  return node['syntax_type'] === 'LAMBDA_KEYWORD' ? [...nodesOf(node['lhs'] as Node)].flatMap(one => columnOf(one) || []) : []
+}
+
+/** Like `columnOf`, but `a[1].b` counts as `a`, and an expression with `headers` in it as that column. */
 function sourceOf(node: Node | undefined): string {
+  if (node?.type === 'ARRAY_EXTRACT' || node?.type === 'STRUCT_EXTRACT') return sourceOf((node['children'] as Node[])[0])
   return nodesOf(node).some(part => columnOf(part) === HEADERS) ? HEADERS : columnOf(node)
 }
 
