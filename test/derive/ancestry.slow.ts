@@ -259,7 +259,8 @@ scene('a receipt names a topic that was derived from a named one after the erasu
     while (!step.test((await site.call('GET', `/topics/${topic}/erasures`)).erasures[0]?.step)) await run.sleep(500)
   }
   await reaching('below', /lanes|done/)
-  // The erasure in this topic begins later, and so keeps that in users running.
+  // That step takes a minute. The erasure in this topic begins halfway through, and so keeps that in users running.
+  await run.sleep(30_000)
   await site.derive('slow', 'users')
   await reaching('mails', /done/)
   await site.derive('late', 'below')
