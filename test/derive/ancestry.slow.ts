@@ -250,21 +250,22 @@ scene('a receipt names a topic that got another name during the erasure, and one
   assert.match(notReached, /Rows of letters that were left when its name was mails/)
 })
 
-scene('a receipt names a topic that was derived from a named one after the erasure above that had ended', async (site, run) => {
+scene('a receipt names a topic that was derived from a named one after the erasure above that had ended', async site => {
   await site.derive('below', 'mails')
   await site.call('PATCH', '/topics/mails/configs', { configs: { 'cleanup.policy': 'compact' } })
-  const erased = site.erase('users')
-  // The growing pauses of `until` would miss these steps.
-  const reaching = async (topic: string, step: RegExp) => {
-    while (!step.test((await site.call('GET', `/topics/${topic}/erasures`)).erasures[0]?.step)) await run.sleep(500)
-  }
-  await reaching('below', /lanes|done/)
-  // That step takes a minute. The erasure in this topic begins halfway through, and so keeps that in users running.
-  await run.sleep(30_000)
   await site.derive('slow', 'users')
-  await reaching('mails', /done/)
+  // The receipt of this topic is late, and so keeps the erasure in users running.
+  const [{ store }, slow, held] = [site.services().engine, await site.idOf('slow'), Promise.withResolvers<void>()]
+  const put = store.put.bind(store)
+  store.put = async (key, ...rest) => {
+    if (key.includes(slow) && key.endsWith('.receipt.json')) await held.promise
+    return await put(key, ...rest)
+  }
+  const erased = site.erase('users')
+  await site.until('/topics/mails/erasures', ({ erasures }) => erasures[0]?.step === 'done')
   await site.derive('late', 'below')
   assert.notEqual((await site.call('GET', '/topics/users/erasures')).erasures[0].step, 'done')
+  held.resolve()
   const notReached = await erased
   assert.match(notReached, /Rows of late that may stem from those left in below/)
   assert.doesNotMatch(notReached, /Rows of (mails|slow) /)
