@@ -48,7 +48,7 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
   /** By version and key, the deletion vector that a file had when that version removed it. */
   const vectorsBefore = new Map<string, DeletionVector>()
   const claimedAt = new Set<number>()
-  /** For a file that another writer has rewritten, the newest files that may have its rows. */
+  /** For a file that another writer has rewritten, the files of the snapshot that may have its rows. */
   const copiedTo = new Map<string, readonly string[]>()
   let foundAt = table.checkpoint.version
   for await (const found of readCommits(deps, table.location, foundAt, 0)) {
@@ -72,10 +72,12 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
     for (const add of adds) origins.set(add, origin)
     if (isEdit(commit)) snapshot.foreign.editedAt = Math.max(snapshot.foreign.editedAt, version)
     if (copiesRows(commit)) {
-      const written = commit.adds.map(keyOf)
-      const newest = [...new Set([...new Set(written.map(key => copiedTo.get(key) ?? key))].flat())]
-      for (const key of commit.removes.map(keyOf)) copiedTo.set(key, newest)
-      for (const key of updatesRows(commit) ? [...written, ...newest] : []) snapshot.provideUpdate(key, version)
+      const written = commit.adds.map(keyOf).filter(key => snapshot.fileByKey(key) !== undefined)
+      // A RESTORE may have brought back a removed file, which a later job has rewritten again.
+      const copies = new Set([...commit.adds, ...commit.removes].map(file => copiedTo.get(keyOf(file)) ?? []))
+      const current = [...new Set([written, ...copies].flat())]
+      for (const key of commit.removes.map(keyOf)) copiedTo.set(key, current)
+      for (const key of updatesRows(commit) ? current : []) snapshot.provideUpdate(key, version)
     }
     if (adds.length > 0 && origin.kind === 'appended') foundAt = version
     const isUnread = ownLeft > 0 && version <= unreadAt!

@@ -36,13 +36,15 @@ test(
     })
     const value = String.raw`{"email":"ada@example.org","name":"O\u0027Neil"}`
     const deletion = `t.delete("name = 'Bob'")`
-    const laterJobs = { updated: 'pass', rewritten: deletion, twice: `${deletion}; t.delete("name = 'Cy'")` }
+    const twice = `${deletion}; t.delete("name = 'Cy'")`
+    const restored = `${twice}; t.restore(t.version() - 1)`
+    const laterJobs = { updated: 'pass', rewritten: deletion, twice, restored, again: `${restored}; t.delete("name = 'Cy'")` }
     const sent = [value, '{"name":"Bob"}', '{"name":"Cy"}'].map(one => ({ value: one }))
     for (const topic of Object.keys(laterJobs)) {
       await apiAt(broker.http).call('POST /topics', { name: topic, configs: { 'bayou.value.format': 'auto' } })
       await apiAt(broker.http).call('POST /topics/:topic/records', { topic, records: sent })
     }
-    await apiAt(broker.http).call('POST /sql', { sql: 'SELECT count(*) FROM updated, rewritten, twice' })
+    await apiAt(broker.http).call('POST /sql', { sql: 'SELECT count(*) FROM updated, rewritten, twice, restored, again' })
     await broker.stop()
     for (const [topic, later] of Object.entries(laterJobs)) {
       const job = `import deltalake, sys; t = deltalake.DeltaTable(sys.argv[1]); t.update({'email': "'hidden'"}); ${later}; t.create_checkpoint()`
