@@ -213,7 +213,8 @@ test('a member of bytes is refused, since it would be NULL', async () => {
 test('a cast that escapes, an unknown schema and an ignored since are refused', async () => {
   await create('gaps', ['{"city":"Köln"}'], { 'cleanup.policy': 'compact' })
   const texts = ['value::VARCHAR', 'concat(key, value)', "value || '!'", "format('{}', value)", "coalesce(value, '')::TEXT"]
-  for (const rows of [...texts.map(text => `gaps WHERE ${text}`), '(SELECT value AS v FROM gaps) WHERE v::TEXT'])
+  const renamed = ['(SELECT value AS v FROM gaps)', '(SELECT value FROM gaps) s(v)', '(WITH s(v) AS (SELECT value FROM gaps) FROM s)']
+  for (const rows of [...texts.map(text => `gaps WHERE ${text}`), ...renamed.map(table => `${table} WHERE v::TEXT`)])
     assert.deepEqual(await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /decode\(value\)/), [[[1]]], rows)
   await expect('SELECT octet_length(key || value) FROM gaps', [17])
   await refused(api.call('POST /sql', { sql: 'FROM current.gaps', since: 5 }), 422, 'INCOMPLETE', /"since" does not apply/)
@@ -240,6 +241,8 @@ test('a cast that escapes the value of a header is refused', async () => {
     'headed, unnest(headers) u(h) WHERE h::VARCHAR',
     "headed WHERE [h['value']::VARCHAR FOR h IN headers][1]",
     '(SELECT headers AS hs FROM headed) WHERE hs[1].value::VARCHAR',
+    '(SELECT id, headers FROM headed) s(n, hs) WHERE hs[1].value::VARCHAR',
+    '(WITH s(v) AS (SELECT headers[1].value FROM headed) FROM s) WHERE v::VARCHAR',
     "(SELECT map_from_entries(headers) AS m FROM headed) WHERE m['city']::VARCHAR",
   ])
     await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /A cast of "headers"/)

@@ -75,6 +75,7 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     readAsJson.add(sourceOf(jsonOperandOf(node) ?? castOperandOf(node, /^json$/i)))
     for (const operand of textOperandsOf(node).flatMap(alternativesOf)) castToText.add(sourceOf(operand))
     if (node.alias !== undefined && 'class' in node && sourceOf(node) !== '') aliases.push([folded(node.alias), sourceOf(node)])
+    aliases.push(...listedAliasesOf(node))
     if (node['class'] === 'LAMBDA' || functionOf(node) === 'unnest') items.add('value')
     for (const name of itemNamesOf(node)) items.add(folded(name))
     parsesValue ||= isDecodedValue(jsonOperandOf(node))
@@ -231,6 +232,18 @@ function columnOf(node: Node | undefined): string {
 function itemNamesOf(node: Node): readonly string[] {
   if (node.type === 'TABLE_FUNCTION') return (node['column_name_alias'] ?? []) as string[]
   return node['syntax_type'] === 'LAMBDA_KEYWORD' ? [...nodesOf(node['lhs'] as Node)].flatMap(one => columnOf(one) || []) : []
+}
+
+/** The names in `s(a, b)` of a subquery or a common table expression, each with the column that it stands for. */
+function listedAliasesOf(node: Node): [alias: string, column: string][] {
+  const query = (node['query_node'] ?? node['subquery']) as Node | undefined
+  const names = (node['aliases'] ?? node['column_name_alias'] ?? []) as string[]
+  return names.flatMap((name, at) =>
+    [...nodesOf(query, part => !('select_list' in part))].flatMap<[string, string]>(part => {
+      const column = sourceOf((part['select_list'] as Node[] | undefined)?.[at])
+      return column === '' ? [] : [[folded(name), column]]
+    }),
+  )
 }
 
 /** Like `columnOf`, but `a[1].b` counts as `a`, and an expression with `headers` in it as that column. */
