@@ -216,6 +216,9 @@ test('a cast that escapes, an unknown schema and an ignored since are refused', 
   const renamed = ['(SELECT value AS v FROM gaps)', '(SELECT value FROM gaps) s(v)', '(WITH s(v) AS (SELECT value FROM gaps) FROM s)']
   for (const rows of [...texts.map(text => `gaps WHERE ${text}`), ...renamed.map(table => `${table} WHERE v::TEXT`)])
     assert.deepEqual(await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /decode\(value\)/), [[[1]]], rows)
+  for (const table of ['gaps', '(FROM gaps)']) await advised(`SELECT v::TEXT FROM ${table} s(p, o, t, y, k, v)`, /decode\(value\)/)
+  await advised('WITH c AS (SELECT value FROM gaps) SELECT v::TEXT FROM c s(v)', /decode\(value\)/)
+  await expect('SELECT k::TEXT || o, octet_length(v) FROM gaps s(p, o, t, y, k, v)', ['00', 16])
   await expect('SELECT octet_length(key || value) FROM gaps', [17])
   await refused(api.call('POST /sql', { sql: 'FROM current.gaps', since: 5 }), 422, 'INCOMPLETE', /"since" does not apply/)
   await send('gaps', '{"city":')
@@ -246,6 +249,8 @@ test('a cast that escapes the value of a header is refused', async () => {
     "(SELECT map_from_entries(headers) AS m FROM headed) WHERE m['city']::VARCHAR",
   ])
     await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /A cast of "headers"/)
+  await advised('SELECT hs::TEXT FROM headed s(p, o, t, y, k, v, hs)', /A cast of "headers"/)
+  await expect('SELECT max(k::TEXT || n) FROM (SELECT key, len(headers) FROM headed) s(k, n)', ['k1'])
   await expect('SELECT headers[1].value::VARCHAR FROM headed WHERE "offset" = 1', ['Bonn'])
   await expect("SELECT max([decode(h.value, 'replace') FOR h IN headers]::VARCHAR) FROM headed", ['[Köln]'])
   await expect('SELECT max(r.key::VARCHAR || h.key || decode(h.value)) FROM headed r, unnest(headers) u(h)', ['kcityKöln'])

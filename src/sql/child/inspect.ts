@@ -12,7 +12,7 @@ import type { PlanNode } from './derive/bound-plan.ts'
 import { nodesOf } from './derive/tree.ts'
 import { jsonNamesIn } from './json-names.ts'
 import { planOf } from './scan/plan.ts'
-import { CONCATENATIONS, JSON_FUNCTIONS, tableUsesOf } from './table-uses.ts'
+import { bytesByPosition, CONCATENATIONS, JSON_FUNCTIONS, tableUsesOf } from './table-uses.ts'
 
 interface Node {
   readonly type?: unknown
@@ -69,17 +69,18 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   const aliases: [alias: string, column: string][] = []
   /** The names that may stand for a header or its value, after `unnest` and in a lambda. */
   const items = new Set<string>()
+  const cteQueries = new Map<string, Node>()
   let parsesValue = false
   const visit = (node: Node, ctes: readonly string[]): void => {
     assertReading(node)
     readAsJson.add(sourceOf(jsonOperandOf(node) ?? castOperandOf(node, /^json$/i)))
     for (const operand of textOperandsOf(node).flatMap(alternativesOf)) castToText.add(sourceOf(operand))
     if (node.alias !== undefined && 'class' in node && sourceOf(node) !== '') aliases.push([folded(node.alias), sourceOf(node)])
-    aliases.push(...listedAliasesOf(node))
     if (node['class'] === 'LAMBDA' || functionOf(node) === 'unnest') items.add('value')
     for (const name of itemNamesOf(node)) items.add(folded(name))
     parsesValue ||= isDecodedValue(jsonOperandOf(node))
     const path = node.qualified_name?.path ?? []
+    aliases.push(...listedAliasesOf(node, namesCte(path, ctes) ? cteQueries.get(folded(path.at(-1)!)) : undefined))
     if (node.type === 'BASE_TABLE' && !namesCte(path, ctes)) {
       const { query_location: at = 0, query_location_length: length = 0 } = node
       references.push({ path, start: select.originalOffset(at), end: select.originalOffset(at + length), hasAlias: 'alias' in node })
@@ -90,6 +91,7 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
       // DuckDB treats a table name that it does not find as a file path, and all copied data files are in subfolders. Without a slash, a
       // name cannot reach them.
       if (/[/\\]/.test(key)) throw new SqlError('invalid', 'the name of a common table expression cannot have a slash')
+      cteQueries.set(folded(key), value['query_node'] as Node)
       visit(value, visible)
       visible = [...visible, folded(key)]
     }
@@ -234,22 +236,25 @@ function itemNamesOf(node: Node): readonly string[] {
   return node['syntax_type'] === 'LAMBDA_KEYWORD' ? [...nodesOf(node['lhs'] as Node)].flatMap(one => columnOf(one) || []) : []
 }
 
-/** The names in `s(a, b)` of a subquery or a common table expression, each with the column that it stands for. */
-function listedAliasesOf(node: Node): [alias: string, column: string][] {
-  const query = (node['query_node'] ?? node['subquery']) as Node | undefined
+/** The names in `s(a, b)` of a topic, a subquery or a common table expression, each with the column that it stands for. */
+function listedAliasesOf(node: Node, cte: Node | undefined): [alias: string, column: string][] {
+  const query = (node['query_node'] ?? node['subquery'] ?? cte ?? node) as Node
   const names = (node['aliases'] ?? node['column_name_alias'] ?? []) as string[]
   return names.flatMap((name, at) =>
     [...nodesOf(query, part => !('select_list' in part))].flatMap<[string, string]>(part => {
-      const column = sourceOf((part['select_list'] as Node[] | undefined)?.[at])
-      return column === '' ? [] : [[folded(name), column]]
+      const list = (part['select_list'] ?? []) as Node[]
+      const table = list[0]?.type === 'STAR' && !('exclude_list' in list[0]) ? (part['from_table'] as Node) : part
+      const columns = [sourceOf(list[at]), table.type === 'BASE_TABLE' ? bytesByPosition[at] : '']
+      return columns.flatMap(column => (column ? [[folded(name), column]] : []))
     }),
   )
 }
 
-/** Like `columnOf`, but `a[1].b` counts as `a`, and an expression with `headers` in it as that column. */
+/** Like `columnOf`, but `a[1].b` counts as `a`, and an expression with `headers` in it as that column, unless it only counts them. */
 function sourceOf(node: Node | undefined): string {
   if (node?.type === 'ARRAY_EXTRACT' || node?.type === 'STRUCT_EXTRACT') return sourceOf((node['children'] as Node[])[0])
-  return nodesOf(node).some(part => columnOf(part) === HEADERS) ? HEADERS : columnOf(node)
+  const parts = nodesOf(node, part => !/^(len|length|array_length|count)$/.test(functionOf(part)))
+  return parts.some(part => columnOf(part) === HEADERS) ? HEADERS : columnOf(node)
 }
 
 function isDecodedValue(node: Node | undefined): boolean {

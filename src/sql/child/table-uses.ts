@@ -46,6 +46,8 @@ const ORDERING_FUNCTIONS: ReadonlyMap<string, number> = new Map([
   ...['min', 'max', 'least', 'greatest', 'median', 'quantile', 'quantile_disc'].map(name => [name, 0] as const),
   ...['arg_min', 'arg_max', 'argmin', 'argmax', 'min_by', 'max_by'].map(name => [name, 1] as const),
 ])
+/** The columns of a topic that hold bytes. */
+export const bytesByPosition: Readonly<Record<number, string>> = { 4: 'key', 5: 'value', 6: 'headers' }
 export const JSON_FUNCTIONS = /^(->>?|(from_)?json(_\w+)?)$/
 /** These may cast each argument to text. */
 export const CONCATENATIONS = /^(concat(_ws)?|format|printf|\|\|)$/
@@ -424,7 +426,10 @@ function starOf(star: Node, { tables, named }: Columns): Columns {
 
 /** Columns that are renamed by position cannot be traced, so all columns count as read. */
 function withAliases(columns: Columns, aliases: unknown): Columns {
-  if (aliases !== undefined) takeAll(columns)
+  if (aliases === undefined) return columns
+  takeAll(columns)
+  const renamed = (aliases as string[]).flatMap((_, at) => bytesByPosition[at] ?? [])
+  for (const { use } of columns.tables) use.paths.push(...renamed.map(name => [name]))
   return columns
 }
 
