@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
+import type { TestContext } from 'node:test'
 import { freePort } from '../../scripts/minio.ts'
 import { removeStore, startTestBroker } from '../support/broker.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
@@ -17,7 +18,7 @@ import { noDeltaReaders } from '../support/delta-reader.ts'
 const [seed, runs] = [process.env['FUZZ_SEED'] ?? '0', process.env['FUZZ_RUNS'] ?? '2']
 const histories = Number(process.env['FUZZ_HISTORIES'] ?? 20)
 
-test(`${Number(runs) * histories} histories of schemas, from seed ${seed}`, { skip: noDeltaReaders }, async t => {
+async function play(t: TestContext, seed: string, runs: string): Promise<void> {
   const args = ['--lane-retention-bytes', '0', '--sql-timeout-ms', '150000']
   const options = { store: await mkdtemp(join(tmpdir(), 'bayou-test-')), port: await freePort(), args }
   let broker = await startTestBroker(options)
@@ -40,4 +41,9 @@ test(`${Number(runs) * histories} histories of schemas, from seed ${seed}`, { sk
   t.diagnostic(JSON.stringify(counts))
   assert.equal((await exited)[0], 0)
   assert.ok(counts['histories'] === Number(runs) * histories && counts['derived values'] > 0 && counts['table values'] > 0)
-})
+}
+
+test(`${Number(runs) * histories} histories of schemas, from seed ${seed}`, { skip: noDeltaReaders }, t => play(t, seed, runs))
+
+const todo = 'a readable record fails once a union of bytes has become one of a string and an array'
+test('the histories of seed 10', { skip: noDeltaReaders, todo }, t => play(t, '10', '1'))
