@@ -20,10 +20,11 @@ async function tableOf(name: string): Promise<TopicSummary['table']> {
   return topic.table
 }
 
+/** Also waits for the commit that follows a table's first flush, and sets its property `bayou.typing`. */
 async function flushed(name: string): Promise<TopicSummary['table']> {
   return await eventually(`${name} is flushed`, async () => {
     const table = await tableOf(name)
-    return table.version !== null && table.unflushedRecords === 0 ? table : null
+    return (table.version ?? 0) >= 2 && table.unflushedRecords === 0 ? table : null
   })
 }
 
