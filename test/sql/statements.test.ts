@@ -5,6 +5,7 @@ import { hintFor } from '../../src/sql/child/hints.ts'
 import { inspect } from '../../src/sql/child/inspect.ts'
 import { blobText } from '../../src/sql/blob-text.ts'
 import { jsonValue } from '../../src/sql/child/json-values.ts'
+import { selectRows } from '../../src/sql/child/select-rows.ts'
 import { withRenames } from '../../src/sql/renames.ts'
 import { identifier, literal } from '../../src/sql/sql-text.ts'
 import { connection } from './support.ts'
@@ -135,6 +136,19 @@ test('values become JSON without loss', async () => {
   for (const row of all.getRows()) {
     const json = row.map((value, index) => jsonValue(value, all.columnType(index)))
     assert.deepEqual(JSON.parse(JSON.stringify(json)), json)
+  }
+})
+
+test('the rows of a result are the JSON of their values', async () => {
+  await connection.run("SET TimeZone = 'UTC'")
+  const varied = `SELECT nullif(repeat(['a', 'é', '"', '\\', chr(10), chr(1), chr(127), chr(8232), '😀'][1 + i % 9] || 'b', i % 23), 'ab') AS text,
+    if(i % 1000 = 0, repeat('"', 70000), NULL), to_json(i), make_timestamp(nullif(i - 3, 9) * (10 ** (i % 14))::BIGINT) AS time, time::TIMESTAMPTZ, i / 7 * -0.0::DOUBLE
+    FROM range(5000) t(i)`
+  for (const sql of [varied, 'FROM test_all_types(use_large_enum = false)']) {
+    const all = await connection.runAndReadAll(sql)
+    const { batches } = await selectRows(connection, { sql, limit: Infinity }, 0)
+    const rows = all.getRows().map(row => row.map((value, index) => jsonValue(value, all.columnType(index))))
+    assert.equal(`[${batches.join()}]`, JSON.stringify(rows))
   }
 })
 

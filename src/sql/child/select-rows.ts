@@ -1,10 +1,12 @@
 /** Runs a query, and collects its rows as JSON: in memory, or in a file if they are too many for that. */
 import { appendFileSync, rmSync } from 'node:fs'
 import type { DuckDBConnection } from '@duckdb/node-api'
+import { comma } from '../../../storage/values/json/json-syntax.ts'
+import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
 import { resultBytesMax, resultPath } from '../calls.ts'
 import type { Calls, Selected } from '../calls.ts'
 import { SqlError, pastLimit } from '../errors.ts'
-import { jsonValue } from './json-values.ts'
+import { rowPrinter } from './json-rows.ts'
 
 /** Each batch has the JSON of some rows, with commas between them. */
 type Rows = Selected & { readonly batches: readonly string[] }
@@ -24,11 +26,12 @@ export async function selectRows(
   const types = result.columnTypes()
   const columns = result.columnNames().map((name, index) => ({ name, type: types[index]!.alias ?? types[index]!.toString() }))
   const batches: string[] = []
-  const batch: string[] = []
-  let [count, bytes, batchedBytes, isInFile] = [0, 0, 0, false]
+  // Each row in it is followed by a comma.
+  const batch = new PrintedBytes(4096, Infinity)
+  let [count, bytes, isInFile] = [0, 0, false]
   const endBatch = (): void => {
-    if (batch.length > 0) batches.push(batch.splice(0).join(','))
-    batchedBytes = bytes
+    if (batch.used > 0) batches.push(Buffer.from(batch.bytes.buffer).toString('utf8', 0, batch.used - 1))
+    batch.used = 0
     if (isInFile) for (const line of batches.splice(0)) appendFileSync(resultPath, `${line}\n`)
   }
   const ended = (cutAt: Selected['cutAt']): Rows => {
@@ -36,20 +39,26 @@ export async function selectRows(
     return { columns, rowCount: count, cutAt, batches, ...(isInFile && { isInFile }) }
   }
   for await (const chunk of result) {
-    for (let index = 0; index < chunk.rowCount; index++, count++) {
+    const { rowCount } = chunk
+    const print = rowPrinter(chunk, types, batch)
+    for (let index = 0; index < rowCount; index++, count++) {
       if (count === limit) return ended('rows')
-      const row = JSON.stringify(chunk.getRowValues(index).map((value, column) => jsonValue(value, types[column]!)))
-      const rowBytes = Buffer.byteLength(row) + 1
+      const start = batch.used
+      print(index)
+      batch.byte(comma)
+      const rowBytes = batch.used - start
       bytes += rowBytes
       if (bytes > resultBytesMax) {
-        if (!maySpill && count > 0) return ended('bytes')
+        if (!maySpill && count > 0) {
+          batch.used = start
+          return ended('bytes')
+        }
         if (rowBytes > resultBytesMax)
           throw new SqlError('result', `${count === 0 ? 'the first' : 'a'} row has more than 16 MiB`, 'Select less, or parts of values.')
         if (bytes > spillBytes) throw pastLimit('spill', 'has a larger result than', 'sql.spill.bytes.max', spillBytes)
         isInFile = true
       }
-      batch.push(row)
-      if (bytes - batchedBytes >= BATCH_BYTES) endBatch()
+      if (batch.used >= BATCH_BYTES) endBatch()
     }
   }
   return ended(null)

@@ -11,6 +11,8 @@ import type { Vector } from './duckdb.ts'
 export const [ENTRY_BYTES, INLINE_AT, INLINE_MAX] = [16, 4, 12]
 const NO_BYTES = new Uint8Array(0)
 
+type Visit = (bytes: Uint8Array, start: number, end: number, row: number) => void
+
 /** One column of a chunk. A column of another type must be the constant NULL. */
 export class ChunkStrings {
   readonly isText: boolean
@@ -39,13 +41,16 @@ export class ChunkStrings {
   }
 
   /** Shows those of the first `count` values that are neither NULL nor empty. */
-  forEach(count: number, visit: (bytes: Uint8Array, start: number, end: number, row: number) => void): void {
-    for (let row = 0; row < count; row++) {
-      const length = this.lengthAt(row)
-      const at = row * ENTRY_BYTES + INLINE_AT
-      if (length > INLINE_MAX) visit(bindings.vector_get_string_data(this.#vector, row)!, 0, length, row)
-      else if (length > 0) visit(this.#entries, at, at + length, row)
-    }
+  forEach(count: number, visit: Visit): void {
+    for (let row = 0; row < count; row++) this.show(row, visit)
+  }
+
+  /** Shows a value, unless it is NULL or empty. */
+  show(row: number, visit: Visit): void {
+    const length = this.lengthAt(row)
+    const at = row * ENTRY_BYTES + INLINE_AT
+    if (length > INLINE_MAX) visit(bindings.vector_get_string_data(this.#vector, row)!, 0, length, row)
+    else if (length > 0) visit(this.#entries, at, at + length, row)
   }
 }
 
