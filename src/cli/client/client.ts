@@ -2,6 +2,7 @@
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import type { Overview } from '../../http/api/contract/cluster.ts'
 import { httpClient } from '../../http/api/contract/http-client.ts'
+import type { Reply } from '../../http/api/contract/http-client.ts'
 import type { Api, Input, Output, RouteKey } from '../../http/api/contract/routes.ts'
 import type { LagCause } from '../../http/api/contract/groups.ts'
 import type { FollowEvent } from '../../http/api/kafka/follow.ts'
@@ -34,7 +35,7 @@ export interface Client extends Api, Disposable {
   follow(input: FollowInput, signal: AbortSignal): AsyncGenerator<FollowEvent<Buffer>>
   produce(topic: string, records: readonly OutgoingRecord[]): Promise<Output<typeof PRODUCE>>
   /** For paths outside of the API. */
-  fetch(path: string, init?: RequestInit): Promise<Response>
+  fetch(path: string, init?: RequestInit): Promise<Reply>
 }
 
 /** Connects on first use. */

@@ -1,10 +1,11 @@
 /** Sends requests to the HTTP port, with the signature of `fetch`. The global `fetch` accepts neither a CA nor a client certificate. */
 import type { IncomingMessage } from 'node:http'
 import { ApiError } from '../../http/api/contract/api-error.ts'
+import type { Reply } from '../../http/api/contract/http-client.ts'
 import type { HttpTarget } from './target.ts'
 import { ANSWER_MS, QUERY_MS, unreachable } from './unreachable.ts'
 
-export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
+export type Fetch = (url: string, init?: RequestInit) => Promise<Reply>
 
 /** An idle connection is closed before a server or a proxy would close it, since their close could race with a new request. */
 const IDLE_MS = 4000
@@ -31,7 +32,7 @@ export function fetchOf({ url: root, authorization, tls }: HttpTarget): Fetch {
         // A stream of events may be silent for long.
         if (response.headers['content-type']?.startsWith('text/event-stream') === true) request.setTimeout(0)
         const refusal = refusalOf(response, root, authorization !== null, url.startsWith(`${root}/api/`))
-        if (refusal === null) return resolve(new Response(ReadableStream.from(chunksOf(response, failure)), { status }))
+        if (refusal === null) return resolve(replyOf(status, chunksOf(response, failure)))
         response.destroy()
         reject(refusal)
       })
@@ -66,9 +67,23 @@ function refusalOf(
   return new ApiError(502, 'NOT_A_BROKER', `${root} did not respond like a Bayou broker (HTTP status ${status})`, hint)
 }
 
-async function* chunksOf(response: IncomingMessage, failure: (error: Error) => Error): AsyncGenerator<Uint8Array> {
+/** A real `Response` would load all of Node's `fetch`, which takes longer than most requests. */
+function replyOf(status: number, chunks: AsyncIterable<Uint8Array<ArrayBuffer>>): Reply {
+  const text = async (): Promise<string> => Buffer.concat(await Array.fromAsync(chunks)).toString()
+  return {
+    status,
+    ok: status >= 200 && status < 300,
+    text,
+    json: async () => JSON.parse(await text()) as unknown,
+    get body() {
+      return ReadableStream.from(chunks)
+    },
+  }
+}
+
+async function* chunksOf(response: IncomingMessage, failure: (error: Error) => Error): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   try {
-    yield* response as AsyncIterable<Uint8Array>
+    yield* response as AsyncIterable<Uint8Array<ArrayBuffer>>
   } catch (error) {
     throw failure(error as Error)
   }

@@ -3,36 +3,59 @@ import { isNumberType, valueText } from '../../http/api/contract/sql-text.ts'
 import type { SqlResult } from '../../http/api/contract/sql.ts'
 import { withoutControls } from '../../config/printable.ts'
 import type { Terminal } from '../terminal/terminal.ts'
-import { truncated, widthOf } from '../terminal/text-width.ts'
+import { isPlain, truncated, widthOf } from '../terminal/text-width.ts'
 
 const GAP = '  '
 /** Columns of text are not made narrower than this, even if the lines then wrap. */
 const NARROWEST = 12
 /** Longer values are truncated before they are measured, since no terminal is this wide. */
 const CHARACTERS_MAX = 1000
+const PIECE_LENGTH = 32 * 1024
 
 /** Prints the table and returns whether a value was truncated. Numbers are never truncated. */
 export function printResult(terminal: Terminal, { columns, rows }: SqlResult): boolean {
   const isNumeric = columns.map(({ type }) => isNumberType(type))
   const values = [columns.map(({ name }) => name), ...rows]
-  const texts = values.map(row => row.map(textOf))
-  const measured = texts.map(row => row.map(widthOf))
-  const needed = columns.map((_, at) => measured.reduce((most, row) => Math.max(most, row[at]!), 0))
+  // The texts are made twice, which costs less than keeping them. This has the widths of the values that are shown as they are, or else 0.
+  const plainWidths = new Uint16Array(values.length * columns.length)
+  const needed = columns.map(() => 0)
+  values.forEach((row, line) => {
+    for (let at = 0; at < row.length; at++) {
+      const text = textOf(row[at])
+      const isAsIs = text.length <= CHARACTERS_MAX && (typeof row[at] === 'number' || isPlain(text))
+      if (isAsIs) plainWidths[line * columns.length + at] = text.length
+      needed[at] = Math.max(needed[at]!, isAsIs ? text.length : widthOf(shown(text)))
+    }
+  })
   const widths = fitted(needed, isNumeric, (terminal.streams.stdout.columns || 80) - GAP.length * (columns.length - 1))
-  const cellOf = (whole: string, line: number, at: number): string => {
-    const fits = measured[line]![at]! <= widths[at]!
-    const text = fits ? whole : truncated(whole, widths[at]!)
-    const space = ' '.repeat(widths[at]! - (fits ? measured[line]![at]! : widthOf(text)))
-    const cell = line === 0 || values[line]![at] === null ? terminal.styled({ text, style: line === 0 ? 'bold' : 'dim' }) : text
+  const spaces = Array.from({ length: widths.reduce((most, width) => Math.max(most, width), 0) + 1 }, (_, length) => ' '.repeat(length))
+  const cellOf = (value: unknown, line: number, at: number): string => {
+    const plainWidth = plainWidths[line * columns.length + at]!
+    let text = plainWidth > 0 ? textOf(value) : shown(textOf(value))
+    let width = plainWidth || widthOf(text)
+    if (width > widths[at]!) {
+      text = truncated(text, widths[at]!)
+      width = plainWidth > 0 ? text.length : widthOf(text)
+    }
+    const space = spaces[widths[at]! - width]!
+    const cell = line === 0 || value === null ? terminal.styled({ text, style: line === 0 ? 'bold' : 'dim' }) : text
     return isNumeric[at] === true ? space + cell : cell + (at === columns.length - 1 ? '' : space)
   }
-  const lines = texts.map((row, line) => row.map((text, at) => cellOf(text, line, at)).join(GAP))
-  void terminal.write(`${lines.join('\n')}\n`)
+  let piece = ''
+  values.forEach((row, line) => {
+    for (let at = 0; at < row.length; at++) piece += cellOf(row[at], line, at) + (at === row.length - 1 ? '\n' : GAP)
+    if (piece.length < PIECE_LENGTH && line < rows.length) return
+    void terminal.write(piece)
+    piece = ''
+  })
   return widths.some((width, at) => width < needed[at]!)
 }
 
 function textOf(value: unknown): string {
-  const text = value === null ? 'NULL' : valueText(value)
+  return value === null ? 'NULL' : valueText(value)
+}
+
+function shown(text: string): string {
   return withoutControls(text.length > CHARACTERS_MAX ? `${text.slice(0, CHARACTERS_MAX).toWellFormed()}…` : text)
 }
 

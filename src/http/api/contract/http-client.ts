@@ -3,16 +3,19 @@ import { ApiError, pathHints } from './api-error.ts'
 import type { Problem } from './route.ts'
 import type { Api, RouteKey } from './routes.ts'
 
+/** What the client needs of a `Response`. */
+export type Reply = Pick<Response, 'ok' | 'status' | 'text' | 'json' | 'body'>
+
 export interface HttpClientOptions {
   /** The root of the HTTP port, such as `http://127.0.0.1:9644`. A browser page can pass `.`. */
   readonly url: string
   readonly headers?: Readonly<Record<string, string>>
-  readonly fetch?: (url: string, init: RequestInit) => Promise<Response>
+  readonly fetch?: (url: string, init: RequestInit) => Promise<Reply>
 }
 
 /** Creates a client of the API. Network errors are passed on as `fetch` throws them. */
 export function httpClient({ url, headers = {}, fetch: send = fetch }: HttpClientOptions): Api {
-  const request = async (key: RouteKey, input: object, signal: AbortSignal | undefined): Promise<Response> => {
+  const request = async (key: RouteKey, input: object, signal: AbortSignal | undefined): Promise<Reply> => {
     const { method, path, body } = requestOf(key, input)
     const response = await send(`${url.replace(/\/+$/, '')}/api/v1${path}`, {
       method,
@@ -66,7 +69,7 @@ export function errorOf(status: number, body: string): ApiError {
 }
 
 /** Parses server-sent events. It relies on the broker sending the data of an event in one line. */
-async function* eventsOf(response: Response): AsyncGenerator<{ name: string; data: string }> {
+async function* eventsOf(response: Reply): AsyncGenerator<{ name: string; data: string }> {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
   let name = ''

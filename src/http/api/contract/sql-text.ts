@@ -11,7 +11,7 @@ export function isNumberType(type: string): boolean {
 
 /** Formats a value as text. Lists, structs and maps become JSON. */
 export function valueText(value: unknown): string {
-  return typeof value === 'string' ? value : JSON.stringify(value)
+  return typeof value === 'string' ? value : typeof value === 'number' ? String(value) : JSON.stringify(value)
 }
 
 /**
