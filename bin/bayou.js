@@ -53,6 +53,10 @@ if (((holdsMuchMemory && !allocatorIsSet) || addressFlags.length > 0) && typeof 
     { ...process.env, ...(!allocatorIsSet && allocator) },
   )
 }
+// The records of one request survive a young collection now and then, so V8 would allocate all later ones in the old generation. Compiled
+// code is only valid for the flags that it was made with, so this comes before the cache is opened.
+if (['produce', 'consume', 'copy'].includes(process.argv[2]))
+  process.getBuiltinModule('node:v8').setFlagsFromString('--no-allocation-site-pretenuring')
 keepCompiledCode()
 void import(moduleUrl('main'))
 

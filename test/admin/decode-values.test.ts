@@ -9,7 +9,10 @@ import { record, sourceOf } from '../schemas/support.ts'
 import { fc } from '../support/fast-check.ts'
 
 function shown(source: SchemaSource, bytes: Uint8Array, message: string | null = null): string {
-  const [outcome] = decodeValues([{ bytes, attempts: [{ source, start: 0, indexes: 'prefix', message }] }], {}).outcomes
+  const [outcome] = decodeValues(
+    [{ bytes, start: 0, end: bytes.length, attempts: [{ source, start: 0, indexes: 'prefix', message }] }],
+    {},
+  ).outcomes
   return 'error' in outcome! ? `! ${outcome.error}` : outcome!.json
 }
 const ofAvro = (type: unknown, ...parts: Parameters<typeof avro>) => shown(sourceOf('AVRO', JSON.stringify(type)), avro(...parts))
@@ -28,6 +31,10 @@ test('the types of Avro', () => {
     ['bytes', [hex('00ff')], '"AP8="'],
     [logical('int', 'date'), [-1], '"1969-12-31"'],
     [logical('int', 'time-millis'), [3_600_001], '"01:00:00.001"'],
+    [logical('long', 'timestamp-micros'), [1_800_000_000_000_010n], '"2027-01-15T08:00:00.000010Z"'],
+    [logical('long', 'timestamp-millis'), [0], '"1970-01-01T00:00:00.000Z"'],
+    [logical('long', 'timestamp-millis'), [253_402_300_799_999n], '"9999-12-31T23:59:59.999Z"'],
+    [logical('long', 'timestamp-millis'), [253_402_300_800_000n], '253402300800000'],
     [logical('long', 'timestamp-micros'), [-1], '"1969-12-31T23:59:59.999999Z"'],
     [logical('long', 'local-timestamp-nanos'), [1_700_000_000_123_456_789n], '"2023-11-14T22:13:20.123456789"'],
     [logical('long', 'timestamp-millis'), [2n ** 63n - 1n], '9223372036854775807'],

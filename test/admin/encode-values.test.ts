@@ -17,7 +17,10 @@ function encoded(source: SchemaSource, text: string, message: string | null = nu
 }
 
 function shown(source: SchemaSource, bytes: Uint8Array): string {
-  const [outcome] = decodeValues([{ bytes, attempts: [{ source, start: 0, indexes: 'prefix', message: null }] }], {}).outcomes
+  const [outcome] = decodeValues(
+    [{ bytes, start: 0, end: bytes.length, attempts: [{ source, start: 0, indexes: 'prefix', message: null }] }],
+    {},
+  ).outcomes
   return 'error' in outcome! ? assert.fail(outcome.error) : outcome!.json
 }
 

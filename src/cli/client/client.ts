@@ -56,6 +56,7 @@ export function clientOf(target: Target): Client {
   let decoder: Promise<typeof DecodeValues> | undefined
   const decoding: Decoding = {
     sources,
+    mayKeepBatches: true,
     decode: async (values, options) =>
       (await (decoder ??= withOwnImportsResolved(() => import('../../http/api/display/decode-values.ts')))).decodeValues(values, options),
   }

@@ -2,18 +2,27 @@
 import type { AvroRecord, AvroType } from '../../../../storage/schemas/formats/avro/avro-types.ts'
 import { isBareBytes, labelOf } from '../../../../storage/schemas/formats/avro/avro-types.ts'
 import { guidOf } from '../../../../storage/schemas/schema-lookup.ts'
+import { timePrinter } from '../../../../storage/values/json-forms/time-printer.ts'
+import { KnownText } from '../../../../storage/values/known-text.ts'
 import { WireInput, malformed, overLimit, valueLimits } from '../../../../storage/values/layout/wire-input.ts'
 import type { JsonOutput } from './json-output.ts'
 
 interface Field {
   /** What is printed before its value. */
-  readonly label: string
+  readonly label: KnownText
   readonly type: AvroType
 }
 
-const booleans = ['false', 'true']
+const known = (text: string): KnownText => new KnownText(Buffer.from(text))
+const booleans = [known('false'), known('true')]
+const NULL = known('null')
 const fractionDigits: Readonly<Record<string, number>> = { millis: 3, micros: 6, nanos: 9 }
 const DAY_SECONDS = 86_400n
+/** The most common times, which are printed without BigInt if they are from 1970 on. */
+const timestamps = new Map([
+  ['timestamp-millis', { perSecond: 1e3, print: timePrinter('T3Z', '"') }],
+  ['timestamp-micros', { perSecond: 1e6, print: timePrinter('T6Z', '"') }],
+])
 
 export class AvroPrinter {
   readonly #input = new WireInput()
@@ -23,12 +32,12 @@ export class AvroPrinter {
     this.#output = output
   }
 
-  /** Throws `malformed` unless the bytes from `start` on are exactly one value of the type. */
-  print(root: AvroType, bytes: Buffer, start: number): void {
-    if (isBareBytes(root)) return this.#output.bytes(bytes.subarray(start))
-    this.#input.open(bytes, start, bytes.length)
+  /** Throws `malformed` unless the bytes from `start` to `end` are exactly one value of the type. */
+  print(root: AvroType, bytes: Buffer, start: number, end: number): void {
+    if (isBareBytes(root)) return this.#output.bytes(bytes.subarray(start, end))
+    this.#input.open(bytes, start, end)
     this.#value(root, bytes, 0)
-    if (this.#input.at !== bytes.length) throw malformed
+    if (this.#input.at !== end) throw malformed
   }
 
   #value(type: AvroType, bytes: Buffer, depth: number): void {
@@ -39,20 +48,20 @@ export class AvroPrinter {
       case 'string':
         return this.#text(bytes)
       case 'null':
-        return output.add('null')
+        return output.known(NULL)
       case 'boolean':
-        return output.add(chosen(booleans, bytes[input.take(1)]!))
+        return output.known(chosen(booleans, bytes[input.take(1)]!))
       case 'int':
       case 'long': {
-        const value = type.kind === 'int' ? this.#int() : this.#long()
+        const low = type.kind === 'int' ? this.#int() : input.zigzag()
         const { logicalType } = type.json
-        const time = typeof logicalType === 'string' ? timeOf(BigInt(value), logicalType) : null
-        return output.add(time === null ? String(value) : `"${time}"`)
+        if (typeof logicalType === 'string' && this.#time(low, input.high, logicalType)) return
+        return output.whole(low, input.high)
       }
       case 'float':
         return output.float(bytes.readFloatLE(input.take(4)))
       case 'double':
-        return output.double(bytes.readDoubleLE(input.take(8)))
+        return output.doubleAt(input.view, input.take(8))
       case 'bytes':
       case 'fixed': {
         const data = bytes.subarray(input.take(type.kind === 'fixed' ? type.size : this.#int()), input.at)
@@ -68,7 +77,7 @@ export class AvroPrinter {
       case 'record':
         output.add('{')
         for (const field of fieldsOf(type)) {
-          output.add(field.label)
+          output.known(field.label)
           this.#value(field.type, bytes, depth + 1)
         }
         return output.add('}')
@@ -91,7 +100,7 @@ export class AvroPrinter {
     output.add(isMap ? '{' : '[')
     for (let index = 0, count = this.#int(); count !== 0; count = this.#int()) {
       // A negative count is followed by the size of the block.
-      if (count < 0) this.#long()
+      if (count < 0) this.#input.zigzag()
       this.#input.spend(Math.abs(count))
       for (const end = index + Math.abs(count); index < end; index++) {
         if (index > 0) output.add(',')
@@ -109,15 +118,23 @@ export class AvroPrinter {
     this.#output.quoted(bytes, this.#input.take(this.#int()), this.#input.at)
   }
 
-  #long(): bigint | number {
-    const low = this.#input.zigzag()
-    const { high } = this.#input
-    return high === low >> 31 ? low : (BigInt(high) << 32n) | BigInt(low >>> 0)
+  /** Returns false if the number is no time. */
+  #time(low: number, high: number, logicalType: string): boolean {
+    const usual = timestamps.get(logicalType)
+    const count = high * 2 ** 32 + (low >>> 0)
+    if (usual !== undefined && count >= 0 && Number.isSafeInteger(count)) {
+      const { perSecond, print } = usual
+      const fraction = count % perSecond
+      return this.#output.time(print, { seconds: (count - fraction) / perSecond, nanos: fraction * (1e9 / perSecond) })
+    }
+    const time = timeOf((BigInt(high) << 32n) | BigInt(low >>> 0), logicalType)
+    if (time !== null) this.#output.add(`"${time}"`)
+    return time !== null
   }
 
   #int(): number {
-    const value = this.#long()
-    if (typeof value !== 'number') throw malformed
+    const value = this.#input.zigzag()
+    if (this.#input.high !== value >> 31) throw malformed
     return value
   }
 }
@@ -129,7 +146,7 @@ function fieldsOf(record: AvroRecord): readonly Field[] {
 }
 
 function fieldOf({ name, type }: { readonly name: string; readonly type: AvroType }, index: number): Field {
-  return { label: `${index === 0 ? '' : ','}${JSON.stringify(name)}:`, type }
+  return { label: known(`${index === 0 ? '' : ','}${JSON.stringify(name)}:`), type }
 }
 
 function chosen<T>(choices: readonly T[], index: number): T {

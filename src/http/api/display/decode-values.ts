@@ -16,7 +16,7 @@ import { messageAt, messageNamed, printProtobufValue } from './protobuf-json.ts'
 /** One way to read some bytes. */
 export interface Attempt {
   readonly source: SchemaSource
-  /** Where the content begins. */
+  /** The number of bytes before the content. */
   readonly start: number
   /** Where Protobuf's message indexes are: `prefix` if they precede the content, or else the header bytes that contain them. */
   readonly indexes: 'prefix' | Uint8Array | null
@@ -24,8 +24,11 @@ export interface Attempt {
   readonly message: string | null
 }
 
+/** A key or value, which lies from `start` to `end` in `bytes`. */
 export interface Encoded {
   readonly bytes: Uint8Array
+  readonly start: number
+  readonly end: number
   /** Tried in order until one succeeds. */
   readonly attempts: readonly Attempt[]
 }
@@ -47,7 +50,7 @@ export interface Decodings {
   readonly work: number
 }
 
-type Printer = (bytes: Buffer, attempt: Attempt, output: JsonOutput, avro: AvroPrinter) => void
+type Printer = (bytes: Buffer, start: number, end: number, attempt: Attempt, output: JsonOutput, avro: AvroPrinter) => void
 
 /** A job returns after printing this many bytes, so that the jobs of other requests get their turn. */
 const JOB_WORK = 2 * 1024 * 1024
@@ -64,8 +67,11 @@ export function decodeValues(
   const avro = new AvroPrinter(output)
   const outcomes: Outcome[] = []
   let work = 0
+  let viewed: Uint8Array | undefined
+  let buffer: Buffer
 
-  const outcomeOf = ({ bytes, attempts }: Encoded): Outcome => {
+  const outcomeOf = ({ bytes, start, end, attempts }: Encoded): Outcome => {
+    if (bytes !== viewed) buffer = asBuffer((viewed = bytes))
     let first: string | undefined
     for (let index = 0; index < attempts.length; index++) {
       const attempt = attempts[index]!
@@ -73,7 +79,7 @@ export function decodeValues(
       output.clear()
       try {
         const print = printers.get(source) ?? printers.set(source, cachedPrinter(source)).get(source)!
-        print(asBuffer(bytes), attempt, output, avro)
+        print(buffer, start + attempt.start, end, attempt, output, avro)
         const { text } = output
         const data = contains && Buffer.from(text)
         const isHit = data !== undefined && contains!(data, 0, data.length)
@@ -132,14 +138,14 @@ function cachedPrinter(source: SchemaSource): Printer {
 }
 
 function printerOf(source: SchemaSource): Printer {
-  if (source.type === 'JSON') return (bytes, { start }, output) => output.add(oneLineOf(bytes.subarray(start)))
+  if (source.type === 'JSON') return (bytes, start, end, _, output) => output.add(oneLineOf(bytes.subarray(start, end)))
   if (source.type === 'AVRO') {
     const { root } = parseAvro(source)
-    return (bytes, { start }, _, avro) => avro.print(root, bytes, start)
+    return (bytes, start, end, _attempt, _output, avro) => avro.print(root, bytes, start, end)
   }
   const schema = loadProto(source)
-  return (all, { start, indexes, message }, output) => {
-    const bytes = all.subarray(start)
+  return (all, from, to, { indexes, message }, output) => {
+    const bytes = all.subarray(from, to)
     const indexed = indexes === 'prefix' ? bytes : (indexes ?? new Uint8Array())
     const path: number[] = []
     const end = readIndexes(indexed, 0, indexed.length, path)

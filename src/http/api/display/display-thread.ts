@@ -23,12 +23,12 @@ export class DisplayThread {
   }
 
   async decode(job: readonly Encoded[], options: DecodeOptions): Promise<Decodings> {
-    // Views of one buffer are copied to the thread much faster than a separate buffer for each value.
-    const all = new Uint8Array(job.reduce((sum, { bytes }) => sum + bytes.length, 0))
-    let end = 0
-    const values = job.map(({ bytes, attempts }) => {
-      all.set(bytes, end)
-      return { bytes: all.subarray(end, (end += bytes.length)), attempts }
+    // One buffer is copied to the thread much faster than a separate buffer for each value.
+    const all = new Uint8Array(job.reduce((sum, { start, end }) => sum + end - start, 0))
+    let used = 0
+    const values = job.map(({ bytes, start, end, attempts }) => {
+      all.set(bytes.subarray(start, end), used)
+      return { bytes: all, start: used, end: (used += end - start), attempts }
     })
     try {
       return await this.run('decode', values, options)

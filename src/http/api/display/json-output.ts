@@ -1,6 +1,10 @@
 /** Collects the JSON of one decoded key or value. Its length is limited, because a few bytes can encode any number of empty items. */
 import { decimalText } from '../../../../storage/values/decimals.ts'
 import { shortestFloat } from '../../../../storage/values/floats.ts'
+import type { timePrinter } from '../../../../storage/values/json-forms/time-printer.ts'
+import type { Time } from '../../../../storage/values/json-forms/times.ts'
+import { digitsBytesMax, writeDouble, writeWhole } from '../../../../storage/values/json/digits.ts'
+import type { KnownText } from '../../../../storage/values/known-text.ts'
 import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
 
 const LENGTH_MAX = 16 * 1024 * 1024
@@ -29,6 +33,26 @@ export class JsonOutput {
   add(text: string): void {
     this.#check(text.length)
     this.#out.utf8(text)
+  }
+
+  known(text: KnownText): void {
+    this.#check(text.length)
+    this.#out.text(text)
+  }
+
+  /** Adds a signed integer of two words. */
+  whole(low: number, high: number): void {
+    const out = this.#out
+    out.reserve(digitsBytesMax)
+    out.used = writeWhole(out.view, out.used, low, high)
+    this.#check(0)
+  }
+
+  /** Returns false if the printer refuses the time. */
+  time(print: ReturnType<typeof timePrinter>, time: Time): boolean {
+    const isPrinted = print(this.#out, time)
+    this.#check(0)
+    return isPrinted
   }
 
   string(text: string): void {
@@ -65,6 +89,16 @@ export class JsonOutput {
   /** JSON has no NaN and no infinities, so these are strings. */
   double(value: number): void {
     this.add(!Number.isFinite(value) ? `"${value}"` : Object.is(value, -0) ? '-0' : String(value))
+  }
+
+  /** Like `double`, for one that is stored little-endian. */
+  doubleAt(source: DataView, at: number): void {
+    const out = this.#out
+    out.reserve(digitsBytesMax)
+    const end = writeDouble(out.view, out.used, source, at, 0, false)
+    if (end === -1) return this.double(source.getFloat64(at, true))
+    out.used = end
+    this.#check(0)
   }
 
   /** Adds a 32-bit float with the fewest digits that parse back to the same value. */

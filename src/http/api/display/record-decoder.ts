@@ -8,7 +8,7 @@ import type { ResolvedSchema } from '../../../../storage/schemas/schema-lookup.t
 import { ApiError } from '../contract/api-error.ts'
 import type { Decoded, TopicRecord } from '../contract/records.ts'
 import type { Output } from '../contract/routes.ts'
-import type { Attempt, DecodeOptions } from './decode-values.ts'
+import type { Attempt, DecodeOptions, Encoded } from './decode-values.ts'
 import type { DisplayThread } from './display-thread.ts'
 import { schemaNameAt } from './encoded-parts.ts'
 import type { SchemaName, Side } from './encoded-parts.ts'
@@ -18,6 +18,8 @@ import type { Found, SchemaSources } from './schema-finder.ts'
 export interface Decoding {
   readonly sources: SchemaSources
   readonly decode: DisplayThread['decode']
+  /** Whether parts may refer to their batches. A broker copies them, because it accounts for the memory of batches. */
+  readonly mayKeepBatches?: boolean
 }
 
 type Decodable = Pick<TopicRecord, 'decodedKey' | 'decodedValue' | 'isTruncated'>
@@ -26,8 +28,10 @@ export interface Part {
   readonly record: Decodable
   readonly side: Side
   readonly name: SchemaName | null
-  /** Null if the key or value is larger than `PART_BYTES_MAX`. */
+  /** The key or value lies from `start` to `end` in these. Null if it is larger than `PART_BYTES_MAX`. */
   readonly bytes: Uint8Array | null
+  readonly start: number
+  readonly end: number
 }
 
 /** The schemas that may fit a part (the key or the value of a record). */
@@ -37,9 +41,8 @@ interface Plan {
   readonly ofSubject: number
 }
 
-interface Prepared extends Plan {
+interface Prepared extends Plan, Omit<Encoded, 'attempts'> {
   readonly part: Part
-  readonly bytes: Uint8Array
 }
 
 type TopicSubject = Output<'GET /topics/:topic/subject'>
@@ -76,10 +79,14 @@ export class RecordDecoder {
   }
 
   mayHaveSchema(cursor: RecordCursor, side: Side): boolean {
-    return (side === 'value' && this.#subject.subject !== null && cursor.valueStart !== -1) || schemaNameAt(cursor, side) !== null
+    return this.#isOfSubject(cursor, side) || schemaNameAt(cursor, side) !== null
   }
 
-  /** Copies the key and value at the cursor for a later `decode`. */
+  #isOfSubject(cursor: RecordCursor, side: Side): boolean {
+    return side === 'value' && this.#subject.subject !== null && cursor.valueStart !== -1
+  }
+
+  /** Keeps the key and value at the cursor for a later `decode`. */
   partsAt(record: Decodable, cursor: RecordCursor): Part[] {
     const key = this.#partAt(record, cursor, 'key', cursor.keyStart, cursor.keyEnd)
     const value = this.#partAt(record, cursor, 'value', cursor.valueStart, cursor.valueEnd)
@@ -88,8 +95,10 @@ export class RecordDecoder {
 
   #partAt(record: Decodable, cursor: RecordCursor, side: Side, start: number, end: number): Part | null {
     const name = schemaNameAt(cursor, side)
-    if (name === null && !this.mayHaveSchema(cursor, side)) return null
-    return { record, side, name, bytes: end - start > PART_BYTES_MAX ? null : Buffer.from(cursor.bytes.subarray(start, end)) }
+    if (name === null && !this.#isOfSubject(cursor, side)) return null
+    if (end - start > PART_BYTES_MAX) return { record, side, name, bytes: null, start: 0, end: 0 }
+    if (this.#decoding.mayKeepBatches === true) return { record, side, name, bytes: cursor.bytes, start, end }
+    return { record, side, name, bytes: Buffer.from(cursor.bytes.subarray(start, end)), start: 0, end: end - start }
   }
 
   /** Decodes the records of the parts in place. Returns the parts whose JSON contains the text of `options.search`. */
@@ -104,15 +113,15 @@ export class RecordDecoder {
         signal.throwIfAborted()
         const decodings = await this.#decoding.decode(waiting.slice(0, jobLengthOf(waiting)), options)
         work += decodings.work
-        for (const [index, { part, attempts, ofSubject }] of waiting.splice(0, decodings.outcomes.length).entries()) {
+        waiting.splice(0, decodings.outcomes.length).forEach(({ part, attempts, ofSubject }, index) => {
           const outcome = decodings.outcomes[index]!
           const attempt = 'error' in outcome ? 0 : outcome.attempt
           const subject = attempt === ofSubject ? this.#subject.subject : null
           this.#set(part, attempts[attempt]!.source, subject, outcome)
-          if ('error' in outcome) continue
+          if ('error' in outcome) return
           part.record.isTruncated ||= outcome.isCut
           if (outcome.isHit) hits.push(part)
-        }
+        })
       }
       for (const { part, attempts } of waiting)
         this.#set(part, attempts[0]!.source, null, {
@@ -135,17 +144,18 @@ export class RecordDecoder {
     if (isSchema(latest) && latest.type === 'AVRO') await this.#findForeign([...value.values()].filter(isSchema), subject!)
     const prepared: Prepared[] = []
     // Most parts name the same schema in the same way as the one before.
-    const last: Partial<Record<Side, { readonly name: SchemaName | null; readonly plan: Plan }>> = {}
+    const last: Partial<Record<Side, Plan & { readonly name: SchemaName | null; readonly named: Found }>> = {}
     for (const part of parts) {
       const { side, name, bytes } = part
-      const named = name === null ? null : (side === 'key' ? key : value).get(name.key)!
       const fallback = side === 'value' ? latest : null
       let known = last[side]
-      if (known === undefined || known.name?.key !== name?.key || known.name?.indexes !== name?.indexes)
-        last[side] = known = { name, plan: this.#planOf(part, named, fallback) }
-      const { attempts, ofSubject } = known.plan
+      if (known === undefined || known.name?.key !== name?.key || known.name?.indexes !== name?.indexes) {
+        const named = name === null ? null : (side === 'key' ? key : value).get(name.key)!
+        last[side] = known = { name, named, ...this.#planOf(part, named, fallback) }
+      }
+      const { named, attempts, ofSubject } = known
       if (attempts.length > 0 && bytes !== null) {
-        prepared.push({ part, bytes, attempts, ofSubject })
+        prepared.push({ part, bytes, start: part.start, end: part.end, attempts, ofSubject })
         continue
       }
       const failure = named ?? fallback
@@ -227,10 +237,12 @@ function decodedOf(
 function jobLengthOf(waiting: readonly Prepared[]): number {
   const sources = new Set<ResolvedSchema>()
   let bytes = 0
-  for (const [index, prepared] of waiting.entries()) {
+  for (let index = 0; index < waiting.length; index++) {
     if (bytes >= JOB_BYTES) return index
-    bytes += prepared.bytes.length
-    for (const { source } of prepared.attempts) {
+    const { start, end, attempts } = waiting[index]!
+    bytes += end - start
+    if (index > 0 && attempts === waiting[index - 1]!.attempts) continue
+    for (const { source } of attempts) {
       if (!sources.has(source) && index > 0) bytes += lengthOf(source)
       sources.add(source)
     }

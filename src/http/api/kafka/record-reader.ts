@@ -41,7 +41,7 @@ export async function readerOf<Content extends Bytes | Buffer>(
     read(cursor, partition) {
       const record = recordAt(cursor, partition, contentOf, truncate)
       const parts = decoder?.partsAt(record, cursor) ?? noParts
-      return { record, parts, bytes: parts.reduce((sum, part) => sum + (part.bytes?.length ?? 0), weightOf(record)) }
+      return { record, parts, bytes: parts.reduce((sum, part) => sum + part.end - part.start, weightOf(record)) }
     },
     finish: async reads => await decoder?.decode(reads, { truncate }, context.signal),
   }
