@@ -3,7 +3,10 @@
  * it leaves open, the other columns settle, or else the input is refused.
  */
 import { isIPv4 } from 'node:net'
-import { booleans, dates, hasShortYear, isId, isIsoTime, isMissing, numbers } from './csv-readings.ts'
+import { backslash, quote } from '../../../storage/values/json/json-syntax.ts'
+import { KnownText } from '../../../storage/values/known-text.ts'
+import type { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
+import { booleans, dates, hasShortYear, isId, isIsoTime, isIsoTimeAt, isMissing, numbers } from './csv-readings.ts'
 import type { ColumnType, DateOrder, DecimalMark, Reading } from './csv-readings.ts'
 import type { Syntax } from './csv-rows.ts'
 import { invalid } from './refusal.ts'
@@ -23,8 +26,7 @@ export type Place = (line: number) => string
 
 /** Text is explained if most of this many first cells are something else. */
 const COUNTED_CELLS = 1000
-/** What JSON may have to escape. */
-const ESCAPED = /[^ !#-[\]-\uD7FF]/
+const SPACE = 0x20
 const NULL_HINT = 'If that marks a missing value, name it with --null'
 /** Names such as `appversion`, but not words such as `conversion` and `aversion`. */
 const VERSION = /(?<!con|extr[ao]|intro|(?<![a-z])(?:a|di|in|re))version|^release$/i
@@ -55,7 +57,7 @@ export class CsvColumn {
   /** The first cell with a separator, while all cells may be IP addresses or lists such as `101,102`. Null after any other cell. */
   grouped: { readonly separator: string; readonly cell: string } | null | undefined
   readonly #all: readonly Reading[]
-  readonly #label: string
+  readonly #label: KnownText
   readonly #nulls: readonly string[]
   readonly #isKey: boolean
   readonly #isVersion: boolean
@@ -67,7 +69,7 @@ export class CsvColumn {
     const ofNumbers = decimal === undefined ? [numbers['.'], numbers[',']] : [numbers[decimal]]
     const ofDates = dateOrder === undefined ? [dates.dmy, dates.mdy] : [dates[dateOrder]]
     this.readings = this.#all = isText ? [] : [...ofNumbers, ...ofDates, booleans]
-    this.#label = `${JSON.stringify(name)}:`
+    this.#label = new KnownText(Buffer.from(`${JSON.stringify(name)}:`))
     this.#nulls = nulls
     this.#isKey = name === keyColumn
     this.#isVersion = VERSION.test(name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' '))
@@ -94,7 +96,7 @@ export class CsvColumn {
   #note(cell: string, line: number, place: Place): void {
     const { first } = this
     const text = cell.trim()
-    if (text === '' || this.#nulls.includes(text)) return
+    if (text === '' || this.#isNull(text)) return
     const here = (): string => `${JSON.stringify(text.slice(0, 60))} in ${place(line)}`
     if (cell !== text && (this.#isKey || cell.startsWith(' '))) first.padded ??= `${JSON.stringify(cell.slice(0, 60))} in ${place(line)}`
     if (isMissing(text)) return void (text === 'NA' && (first.na ??= here()))
@@ -111,20 +113,47 @@ export class CsvColumn {
   jsonOf(cell: string): string {
     const text = cell.trim()
     const reading = this.readings[0]
-    if (text === '' || this.#nulls.includes(text)) return 'null'
-    if (reading === undefined) return ESCAPED.test(cell) ? JSON.stringify(cell) : `"${cell}"`
+    if (text === '' || this.#isNull(text)) return 'null'
+    if (reading === undefined) return JSON.stringify(cell)
     const json = isMissing(text) ? 'null' : reading.jsonOf(text)
     if (json === null) throw new Error('the file changed while it was read')
     return json
   }
 
-  member(cell: string): string {
-    return this.#label + (this.#isAsJson(cell) ? cell : this.jsonOf(cell))
+  /** Prints the name of the column and the JSON of a cell. */
+  printMember(out: PrintedBytes, cell: string): void {
+    out.text(this.#label)
+    if (this.#isAsJson(cell)) out.ascii(cell)
+    else if (!this.#printQuoted(out, cell)) out.utf8(this.jsonOf(cell))
   }
 
-  /** A shortcut for the most common cells: short numbers among numbers, which all readings that are left leave as they are. */
+  /** A shortcut for texts and times in ASCII that only lack their quotes. Returns false for any other cell. */
+  #printQuoted(out: PrintedBytes, cell: string): boolean {
+    const { type } = this
+    const { length } = cell
+    if ((type !== 'text' && type !== 'date') || length === 0 || this.#isNull(cell)) return false
+    out.reserve(length + 2)
+    const { bytes } = out
+    const start = out.used + 1
+    const end = start + length
+    for (let at = 0; at < length; at++) {
+      const code = (bytes[start + at] = cell.charCodeAt(at))
+      if (code < SPACE || code > 0x7f || code === quote || code === backslash) return false
+    }
+    if (bytes[start] === SPACE || bytes[end - 1] === SPACE || (type === 'date' && !isIsoTimeAt(bytes, start, end))) return false
+    bytes[start - 1] = bytes[end] = quote
+    out.used = end + 1
+    return true
+  }
+
+  #isNull(text: string): boolean {
+    return this.#nulls.length > 0 && this.#nulls.includes(text)
+  }
+
+  /** A shortcut for the most common cells: booleans and short numbers, which all readings that are left leave as they are. */
   #isAsJson(cell: string): boolean {
     const { readings } = this
+    if (readings[0] === booleans) return (cell === 'true' || cell === 'false') && !this.#isNull(cell)
     if (readings[0]?.type !== 'number' || cell.length === 0 || cell.length > 15) return false
     const hasPoints = readings.length === 1 && readings[0] === numbers['.'] && this.grouped === null && !this.#isVersion
     let point = cell.length
@@ -133,7 +162,7 @@ export class CsvColumn {
       if (code === 0x2e && hasPoints && point === cell.length && at > 0 && at < point - 1) point = at
       else if (code < 0x30 || code > 0x39) return false
     }
-    return (point === 1 || cell.charCodeAt(0) !== 0x30) && !this.#nulls.includes(cell)
+    return (point === 1 || cell.charCodeAt(0) !== 0x30) && !this.#isNull(cell)
   }
 
   #narrow(text: string, here: () => string): void {

@@ -1,5 +1,5 @@
 /** The ways in which a cell of CSV can be a number, a date or a boolean. */
-import { parseTime } from '../../../storage/values/json-forms/time-reader.ts'
+import { parseTime, readTime, timeText } from '../../../storage/values/json-forms/time-reader.ts'
 
 export type ColumnType = 'number' | 'date' | 'boolean' | 'text'
 export type DecimalMark = '.' | ','
@@ -49,6 +49,8 @@ const DATE = new RegExp(`^${DAY}(?:${CLOCK})?$`, 'i')
 const parsed = { seconds: 0, nanos: 0 }
 
 export const isIsoTime = (text: string): boolean => parseTime(text, parsed) !== null
+export const isIsoTimeAt = (bytes: Uint8Array, start: number, end: number): boolean =>
+  readTime(bytes, start, end, parsed) !== null && timeText.end === end
 
 /** Whether a date has a year of two digits, which could also be its day. */
 export const hasShortYear = (text: string): boolean => !/\d{4}/.test(text.replace(/\d:\d.*/, ''))

@@ -1,4 +1,6 @@
 /** Turns CSV, as spreadsheets, databases, pandas and R save it, into one JSON object for each row. */
+import { braceClose, braceOpen, comma } from '../../../storage/values/json/json-syntax.ts'
+import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
 import type { Entry } from '../record-lines.ts'
 import { counted } from '../terminal/units.ts'
 import { CsvColumn, checkTypes, settleTypes } from './csv-column.ts'
@@ -55,13 +57,18 @@ export class CsvFiles {
     if (layout.isSpaced) warn('the header has a space after each delimiter, so spaces around values are trimmed, except inside quotes')
     const [keyAt = -1, timeAt = -1] = [keyColumn, timestampColumn].map(name => columns.findIndex(column => column && column.name === name))
     return async function* (timeOf, isDry) {
+      let out = new PrintedBytes(0)
       const entryOf = ({ cells, line }: Row): Entry => {
         const key = keyAt < 0 || columns[keyAt]!.jsonOf(cells[keyAt]!) === 'null' ? null : cells[keyAt]!
-        const value = isDry ? null : Buffer.from(objectOf(cells, columns))
+        const value = isDry ? null : objectOf(cells, columns, out)
         const timestamp = timeAt < 0 ? undefined : timeOf(JSON.parse(columns[timeAt]!.jsonOf(cells[timeAt]!)), `line ${line}`)
         return { key, value, timestamp, line, bytes: (value?.length ?? 0) + (key === null ? 0 : Buffer.byteLength(key)) }
       }
-      for await (const rows of rowsOf(bytes, body)) yield rows.map(entryOf)
+      for await (const rows of rowsOf(bytes, body)) {
+        // The values of earlier rows are views of the earlier buffer.
+        out = new PrintedBytes(Math.ceil(1.1 * out.used), Infinity)
+        yield rows.map(entryOf)
+      }
     }
   }
 
@@ -86,10 +93,15 @@ export class CsvFiles {
   }
 }
 
-function objectOf(cells: readonly string[], columns: readonly (CsvColumn | null)[]): string {
-  let json = ''
-  for (let at = 0; at < columns.length; at++) if (columns[at] !== null) json += (json === '' ? '{' : ',') + columns[at]!.member(cells[at]!)
-  return `${json}}`
+function objectOf(cells: readonly string[], columns: readonly (CsvColumn | null)[], out: PrintedBytes): Buffer {
+  const start = out.used
+  for (let at = 0; at < columns.length; at++) {
+    if (columns[at] === null) continue
+    out.byte(out.used === start ? braceOpen : comma)
+    columns[at]!.printMember(out, cells[at]!)
+  }
+  out.byte(braceClose)
+  return Buffer.from(out.bytes.buffer, start, out.used - start)
 }
 
 function note({ cells, line }: Row, columns: readonly (CsvColumn | null)[], header: Header, place: Place): void {
