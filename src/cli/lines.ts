@@ -3,7 +3,7 @@
  * converts the text to UTF-8. All other bytes stay.
  */
 import { TextDecoder } from 'node:util'
-import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
+import { markedEncoding } from '../config/text-file.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 
 export const LINE_BYTES_MAX = 64 * 1024 * 1024
@@ -53,14 +53,14 @@ export async function* asUtf8(chunks: AsyncIterable<Buffer>, encoding?: string):
       chunk = head = Buffer.concat([head, chunk])
       // Wait for more bytes only if the first may begin a mark. A lone line end is a record and must not be delayed.
       if (head.length < 3 && (head[0] ?? 0xff) >= 0xef) continue
-      const marked = getBOMEncoding(head)
+      const marked = markedEncoding(head)
       if (marked === 'utf-8') chunk = head.subarray(3)
       if (marked !== null) decoder = marked === 'utf-8' ? null : new TextDecoder(marked, { fatal: true })
       head = null
     }
     yield decoder === null ? chunk : decoded(decoder, chunk)
   }
-  if (head !== null && getBOMEncoding(head) === null) yield decoder === null ? head : decoded(decoder, head)
+  if (head !== null && markedEncoding(head) === null) yield decoder === null ? head : decoded(decoder, head)
   if (decoder !== null) yield decoded(decoder)
 }
 

@@ -3,7 +3,8 @@
  * without byte-order marks, and with CRLF and CR converted to LF. No error quotes the text, which can be a secret.
  */
 import { closeSync, openSync, readSync } from 'node:fs'
-import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
+import { createRequire } from 'node:module'
+import type * as Encoding from '@exodus/bytes/encoding-lite.js'
 
 /** The input is too long, or is not text. The message begins with "it", so that callers can put the input's name before it. */
 export class TextError extends Error {}
@@ -35,9 +36,15 @@ export async function readText(input: AsyncIterable<Buffer>, bytesMax: number): 
   return decodeText(Buffer.concat(chunks))
 }
 
+/** Returns the encoding that a byte-order mark names. The library has 16 modules, so it is loaded only if the first byte may begin one. */
+export function markedEncoding(bytes: Uint8Array): ReturnType<typeof Encoding.getBOMEncoding> {
+  if ((bytes[0] ?? 0) < 0xef) return null
+  return (createRequire(import.meta.url)('@exodus/bytes/encoding-lite.js') as typeof Encoding).getBOMEncoding(bytes)
+}
+
 /** Throws TextError if the bytes are not text. */
 export function decodeText(bytes: Uint8Array): string {
-  const encoding = getBOMEncoding(bytes) ?? 'utf-8'
+  const encoding = markedEncoding(bytes) ?? 'utf-8'
   let text: string
   try {
     text = new TextDecoder(encoding, { fatal: true }).decode(bytes)

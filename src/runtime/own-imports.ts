@@ -31,7 +31,9 @@ export async function withOwnImportsResolved<T>(load: () => Promise<T>): Promise
     resolve(specifier, context, next) {
       const folder = specifier.startsWith('.') ? folderOf(context.parentURL ?? '') : undefined
       if (folder === undefined || !specifier.endsWith(folder.extension)) return next(specifier, context)
-      return { url: new URL(specifier, context.parentURL).href, format: folder.format, shortCircuit: true }
+      // zod loads its sixty translations only to export them as `z.locales`.
+      const needed = specifier === '../locales/index.js' ? '../locales/en.js' : specifier
+      return { url: new URL(needed, context.parentURL).href, format: folder.format, shortCircuit: true }
     },
     load(url, context, next) {
       const folder = folderOf(url)

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import type { Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
-import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
+import { markedEncoding } from '../../config/text-file.ts'
 
 type Chunks = AsyncIterable<Buffer>
 
@@ -115,7 +115,7 @@ export class Source implements AsyncDisposable {
 
 /** The first bytes as text, whatever their encoding. */
 export function textOfHead(head: Buffer): string {
-  return new TextDecoder(getBOMEncoding(head) ?? 'utf-8').decode(head)
+  return new TextDecoder(markedEncoding(head) ?? 'utf-8').decode(head)
 }
 
 function gunzipped(chunks: Chunks): Chunks {
