@@ -103,8 +103,7 @@ export class Zones {
     if (inZone === undefined) return leader
     const key = `${leader.brokerId} ${zone}`
     const weightOf = ({ brokerId }: LiveBroker): number => hash('sha256', `${leader.brokerId} ${brokerId}`, 'buffer').readUIntBE(0, 6)
-    if (!standIns.has(key)) standIns.set(key, inZone.toSorted((a, b) => weightOf(b) - weightOf(a))[0]!)
-    return standIns.get(key)!
+    return standIns.getOrInsertComputed(key, () => inZone.toSorted((a, b) => weightOf(b) - weightOf(a))[0]!)
   }
 
   /** The brokers of a zone that forward for its clients. */

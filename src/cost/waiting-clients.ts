@@ -51,8 +51,7 @@ export class WaitingClients {
 
   /** To be called when the batches of a request are in the lane. */
   sent({ clientSoftware }: Client, records: number): void {
-    let rounds = this.#rounds.get(clientSoftware)
-    if (rounds === undefined) this.#rounds.set(clientSoftware, (rounds = new AckRounds()))
+    const rounds = this.#rounds.getOrInsertComputed(clientSoftware, () => new AckRounds())
     rounds.sent(this.#deps.clock.monotonic(), records, this.#deps.lane)
   }
 

@@ -85,8 +85,7 @@ export class WaitingConsumers {
   }
 
   #cycleOf({ clientSoftware }: Client, groupId: string, sentMs: number): CommitCycle {
-    let cycles = this.#cycles.get(clientSoftware)
-    if (cycles === undefined) this.#cycles.set(clientSoftware, (cycles = new Map()))
+    const cycles = this.#cycles.getOrInsertComputed(clientSoftware, () => new Map())
     let cycle = cycles.get(groupId)
     if (cycle === undefined) {
       if (cycles.size === GROUPS_OF_CONNECTION_MAX) cycles.clear()
@@ -101,8 +100,7 @@ export class WaitingConsumers {
       if (nowMs - atMs < LAG_REUSE_MS) break
       this.#lags.delete(id)
     }
-    if (!this.#lags.has(groupId)) this.#lags.set(groupId, { atMs: nowMs, lags: this.#deps.lagOf(groupId) })
-    return this.#lags.get(groupId)!.lags
+    return this.#lags.getOrInsertComputed(groupId, () => ({ atMs: nowMs, lags: this.#deps.lagOf(groupId) })).lags
   }
 
   #recent(): (WaitingConsumer & { readonly ageMs: number })[] {

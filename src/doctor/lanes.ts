@@ -171,8 +171,7 @@ function partitionsOf({ partitions, batches, logStarts }: RecoveredState): Unflu
   const all = new Map<string, Unflushed>()
   const of = ({ shardId, partition }: Pick<Unflushed, 'shardId' | 'partition'>): Unflushed => {
     const key = `${shardId} ${partition}`
-    if (!all.has(key)) all.set(key, { shardId, partition, logStart: 0, flushed: 0, end: 0, batches: [] })
-    return all.get(key)!
+    return all.getOrInsert(key, { shardId, partition, logStart: 0, flushed: 0, end: 0, batches: [] })
   }
   for (const state of partitions) {
     Object.assign(of(state), { logStart: state.logStartOffset, flushed: state.flushedOffset, end: state.nextOffset })

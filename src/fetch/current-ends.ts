@@ -57,9 +57,7 @@ export class CurrentEnds {
 
   /** Returns the instance for the connection whose abort signal is `signal`. */
   static of(signal: AbortSignal, clock: Clock): CurrentEnds {
-    let ends = ofConnections.get(signal)
-    if (ends === undefined) ofConnections.set(signal, (ends = new CurrentEnds(clock, signal)))
-    return ends
+    return ofConnections.getOrInsertComputed(signal, () => new CurrentEnds(clock, signal))
   }
 
   /** Returns the argument for `PartitionLog.refresh`, which charges its polls to this connection. */

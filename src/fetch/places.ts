@@ -38,8 +38,7 @@ const choices = new WeakMap<object, PlaceChoice>()
 
 /** Returns the broker's only `PlaceChoice`. It is shared because the fetches of all consumers of a zone count together. */
 export function placeChoiceOf(broker: object): PlaceChoice {
-  if (!choices.has(broker)) choices.set(broker, new PlaceChoice())
-  return choices.get(broker)!
+  return choices.getOrInsertComputed(broker, () => new PlaceChoice())
 }
 
 /** Decides for each segment and zone whether a GET is cheaper than the network. */

@@ -41,9 +41,7 @@ export class MirrorEnds implements Ends {
   }
 
   static of(log: PartitionLog): MirrorEnds {
-    let ends = ofMirrors.get(log)
-    if (ends === undefined) ofMirrors.set(log, (ends = new MirrorEnds(log)))
-    return ends
+    return ofMirrors.getOrInsertComputed(log, () => new MirrorEnds(log))
   }
 
   get highWatermark(): Offset {

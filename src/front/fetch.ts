@@ -38,8 +38,7 @@ const INT32_MAX = 0x7fff_ffff
 const relays = new WeakMap<Client, FetchRelay>()
 
 export async function forwardFetch(request: FetchRequest, call: Call, client: Client): Promise<FetchResponse> {
-  if (!relays.has(client)) relays.set(client, new FetchRelay(call.broker, client))
-  return await relays.get(client)!.fetch(request, call)
+  return await relays.getOrInsertComputed(client, () => new FetchRelay(call.broker, client)).fetch(request, call)
 }
 
 /** After this response a client asks for metadata, and kafkajs joins its group again. */
@@ -194,8 +193,7 @@ class FetchRelay implements LegOwner {
   /** Assigns a partition to the leg of its leader. */
   #place(wanted: Wanted): void {
     const to = leaderOf(this.#broker, bundleOfPartition(this.#broker, wanted.topic, wanted.topicId, wanted.asked.partition))
-    if (!this.#legs.has(to)) this.#legs.set(to, new FetchLeg(to, this))
-    const leg = this.#legs.get(to)!
+    const leg = this.#legs.getOrInsertComputed(to, () => new FetchLeg(to, this))
     if (wanted.leg === leg) return
     wanted.leg?.remove(wanted)
     leg.change(wanted)

@@ -193,11 +193,7 @@ export class Front {
 
   #clientOf(context: RequestContext): Client {
     const { signal } = context
-    let client = this.#clients.get(signal)
-    if (client === undefined) {
-      client = new Client(this.#shared, context, () => this.#clients.delete(signal))
-      this.#clients.set(signal, client)
-    }
+    const client = this.#clients.getOrInsertComputed(signal, () => new Client(this.#shared, context, () => this.#clients.delete(signal)))
     if (this.#toldRealIds.delete(signal)) client.role = 'real'
     return client
   }

@@ -76,9 +76,7 @@ export class Lines {
   }
 
   #lineOf(bundle: BundleId): Line {
-    let line = this.#lines.get(bundle)
-    if (line === undefined) this.#lines.set(bundle, (line = new Line(this.#broker, bundle, this.#served, this.#owner)))
-    return line
+    return this.#lines.getOrInsertComputed(bundle, () => new Line(this.#broker, bundle, this.#served, this.#owner))
   }
 
   #check(): void {

@@ -55,8 +55,7 @@ export function scatter<Topic, Key>(
     // A topic without partitions is answered, too.
     if (byKey.size === 0) byKey.set(keyOf(name, id, -1), [])
     for (const [key, partitions] of byKey) {
-      if (!parts.has(key)) parts.set(key, [])
-      parts.get(key)!.push((byKey.size === 1 ? topic : { ...topic, [shape.partitions]: partitions }) as Topic)
+      parts.getOrInsert(key, []).push((byKey.size === 1 ? topic : { ...topic, [shape.partitions]: partitions }) as Topic)
     }
   }
   return parts
@@ -80,8 +79,7 @@ export class Gathered {
     this.#throttleTimeMs = Math.max(this.#throttleTimeMs, (response as { readonly throttleTimeMs?: number }).throttleTimeMs ?? 0)
     for (const topic of (response as Fields)[shape.answeredTopics] as Fields[]) {
       const key = topicKey(topic[shape.name], topic['topicId'])
-      if (!this.#topics.has(key)) this.#topics.set(key, { topic, partitions: [] })
-      const { partitions } = this.#topics.get(key)!
+      const { partitions } = this.#topics.getOrInsert(key, { topic, partitions: [] })
       for (const partition of topic[shape.answeredPartitions] as Fields[]) {
         if (refusals?.has(partition['errorCode'] as number) === true) refused.add(`${partition[shape.answeredIndex] as number}/${key}`)
         else partitions.push(partition)

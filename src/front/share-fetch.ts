@@ -76,8 +76,7 @@ function sessionOf(request: ShareAcknowledgeRequest, { broker }: Call, client: C
   if (epoch === OPEN_EPOCH) {
     if (!mayOpen) return KafkaError.INVALID_SHARE_SESSION_EPOCH
     // The sessions at the leaders go on, because a member that opens a new session keeps its locks.
-    if (!all.has(key)) all.set(key, new Session(broker, client.budget, 2 * key.length, () => all.delete(key)))
-    return all.get(key)!.restart()
+    return all.getOrInsertComputed(key, () => new Session(broker, client.budget, 2 * key.length, () => all.delete(key))).restart()
   }
   const session = all.get(key)
   if (session === undefined) return KafkaError.SHARE_SESSION_NOT_FOUND
@@ -254,8 +253,7 @@ class Session {
   ): Map<ShareLeg, Share> {
     const shares = new Map<ShareLeg, Share>()
     const shareOf = (leg: ShareLeg): Share => {
-      if (!shares.has(leg)) shares.set(leg, { places: new Map(), acknowledged: new Map() })
-      return shares.get(leg)!
+      return shares.getOrInsertComputed(leg, () => ({ places: new Map(), acknowledged: new Map() }))
     }
     const legOf = ({ topicId, partition }: Place): ShareLeg =>
       this.#legOf(leaderOf(this.#broker, bundleOfPartition(this.#broker, undefined, topicId, partition)))
@@ -272,8 +270,7 @@ class Session {
   }
 
   #legOf(to: Incarnation): ShareLeg {
-    if (!this.#legs.has(to)) this.#legs.set(to, new ShareLeg(this.#broker, to))
-    return this.#legs.get(to)!
+    return this.#legs.getOrInsertComputed(to, () => new ShareLeg(this.#broker, to))
   }
 
   /** Returns whether the budget has space for the session. */
@@ -330,8 +327,7 @@ class Answer {
   #resultOf(topicId: TopicId, partition: number): PartitionResult {
     const key = placeKey(topicId, partition)
     const result = { partitionIndex: partition, currentLeader: NO_LEADER, records: [], acquiredRecords: [] }
-    if (!this.results.has(key)) this.results.set(key, { topicId, partition, result })
-    return this.results.get(key)!.result
+    return this.results.getOrInsert(key, { topicId, partition, result }).result
   }
 }
 

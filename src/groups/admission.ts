@@ -53,8 +53,7 @@ export class PendingSize {
   }
 
   added(producerId: number, owner: Owner, bytes: number): void {
-    const known = this.#byProducer.get(producerId) ?? { size: 0 }
-    this.#byProducer.set(producerId, known)
+    const known = this.#byProducer.getOrInsert(producerId, { size: 0 })
     this.#size.count(known, known.size + bytes - this.#bytes, owner)
     this.#bytes = bytes
   }

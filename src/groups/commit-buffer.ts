@@ -51,8 +51,7 @@ export class CommitBuffer {
 
   /** Takes a commit. `done` is called at once if that is safe and `mayAnswer` is true, and otherwise when the write has ended. */
   commit(entry: GroupEntry, commits: readonly OffsetCommit[], mayAnswer: boolean, done: (errorCode: number) => void): void {
-    const newest = this.#newest.get(entry) ?? new Map<string, number>()
-    this.#newest.set(entry, newest)
+    const newest = this.#newest.getOrInsertComputed(entry, () => new Map())
     let isForward = true
     for (const commit of commits) {
       const { topic, partition, value } = commit

@@ -47,8 +47,7 @@ export class LogState implements LogVisitor {
       this.metadata.set(record.group, record.value)
       return
     }
-    let records = this.consumers.get(record.group)
-    if (records === undefined) this.consumers.set(record.group, (records = new Map()))
+    const records = this.consumers.getOrInsertComputed(record.group, () => new Map())
     if (value === null) records.delete(recordKey(key))
     else records.set(recordKey(key), { key: Uint8Array.from(key), value: Uint8Array.from(value) })
   }
@@ -66,9 +65,7 @@ export class LogState implements LogVisitor {
   }
 
   #tableOf(group: string): OffsetTable {
-    let table = this.offsets.get(group)
-    if (table === undefined) this.offsets.set(group, (table = new OffsetTable()))
-    return table
+    return this.offsets.getOrInsertComputed(group, () => new OffsetTable())
   }
 }
 

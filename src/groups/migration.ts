@@ -143,8 +143,7 @@ function addClassic(
 function heldBy(owned: ReturnType<typeof partitionIds>, epoch: number, taken: Map<TopicId, Set<number>>): HeldPartitions {
   const held = new Map<TopicId, Map<number, number>>()
   for (const { topicId, partitions } of owned) {
-    const others = taken.get(topicId) ?? new Set()
-    taken.set(topicId, others)
+    const others = taken.getOrInsertComputed(topicId, () => new Set())
     const mine = held.get(topicId) ?? new Map<number, number>()
     for (const partition of partitions) {
       if (others.has(partition)) continue

@@ -27,8 +27,7 @@ export class OffsetTable {
   }
 
   set(topic: string, partition: number, offset: CommittedOffset): void {
-    let partitions = this.#topics.get(topic)
-    if (partitions === undefined) this.#topics.set(topic, (partitions = new Map()))
+    const partitions = this.#topics.getOrInsertComputed(topic, () => new Map())
     const before = partitions.get(partition)
     if (before === undefined) this.#size++
     else this.#bytes -= offsetSize(before)

@@ -70,9 +70,7 @@ export class PendingOffsets {
 
   /** Must be called in the order of the log. */
   add(producerId: number, offset: Omit<PendingOffset, 'overtaken'>): void {
-    let transaction = this.#transactions.get(producerId)
-    if (transaction === undefined)
-      this.#transactions.set(producerId, (transaction = { firstOffset: offset.recordOffset, offsets: new Set() }))
+    const transaction = this.#transactions.getOrInsertComputed(producerId, () => ({ firstOffset: offset.recordOffset, offsets: new Set() }))
     const place = this.#placeOf(offset)
     const earlier = place.get(producerId)
     if (earlier !== undefined) {
@@ -117,13 +115,9 @@ export class PendingOffsets {
   }
 
   #placeOf({ group, topic, partition }: Omit<PendingOffset, 'overtaken'>): Place {
-    let topics = this.#groups.get(group)
-    if (topics === undefined) this.#groups.set(group, (topics = new Map()))
-    let partitions = topics.get(topic)
-    if (partitions === undefined) topics.set(topic, (partitions = new Map()))
-    let place = partitions.get(partition)
-    if (place === undefined) partitions.set(partition, (place = new Map()))
-    return place
+    const topics = this.#groups.getOrInsertComputed(group, () => new Map())
+    const partitions = topics.getOrInsertComputed(topic, () => new Map())
+    return partitions.getOrInsertComputed(partition, () => new Map())
   }
 
   #remove(producerId: number, { group, topic, partition, value }: PendingOffset): void {

@@ -44,8 +44,7 @@ export class FlushTroubles {
   /** Counts values without a column. Returns the fields that are new. */
   missed(shardId: ShardId, fields: readonly MissedField[]): MissedField[] {
     if (fields.length === 0) return []
-    const all = this.#missed.get(shardId) ?? new MissedFields()
-    this.#missed.set(shardId, all)
+    const all = this.#missed.getOrInsertComputed(shardId, () => new MissedFields())
     return all.add(fields)
   }
 

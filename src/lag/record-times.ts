@@ -56,9 +56,7 @@ export class RecordTimes {
     const answers = new Map<string, Promise<Answer | null>>()
     return Promise.all(
       questions.map(question => {
-        const answer = answers.get(question.join()) ?? tasks.run(() => this.#answer(question))
-        answers.set(question.join(), answer)
-        return answer
+        return answers.getOrInsertComputed(question.join(), () => tasks.run(() => this.#answer(question)))
       }),
     )
   }

@@ -54,11 +54,11 @@ export class ClusterMetrics {
   }
 
   forwarded(api: string, requestBytes: number, responseBytes: number): void {
-    let tallies = this.#forwardedByApi.get(api)
-    if (tallies === undefined) {
-      tallies = [this.#forwarded.labels(api), this.#forwardedBytes.labels(api, 'sent'), this.#forwardedBytes.labels(api, 'received')]
-      this.#forwardedByApi.set(api, tallies)
-    }
+    const tallies = this.#forwardedByApi.getOrInsertComputed(api, () => [
+      this.#forwarded.labels(api),
+      this.#forwardedBytes.labels(api, 'sent'),
+      this.#forwardedBytes.labels(api, 'received'),
+    ])
     tallies[0].add(1)
     tallies[1].add(requestBytes)
     tallies[2].add(responseBytes)

@@ -55,21 +55,13 @@ export class ServerMetrics implements RequestObserver, ConnectionObserver {
   }
 
   request(api: string, errorCode: number, seconds: number, requestBytes: number, responseBytes: number): void {
-    let metrics = this.#apis.get(api)
-    if (metrics === undefined) {
-      metrics = {
-        seconds: this.#requestSeconds.labels(api),
-        requestBytes: this.#requestBytes.labels(api),
-        responseBytes: this.#responseBytes.labels(api),
-        errors: new Map(),
-      }
-      this.#apis.set(api, metrics)
-    }
-    let count = metrics.errors.get(errorCode)
-    if (count === undefined) {
-      count = this.#requests.labels(api, errorName(errorCode))
-      metrics.errors.set(errorCode, count)
-    }
+    const metrics = this.#apis.getOrInsertComputed(api, () => ({
+      seconds: this.#requestSeconds.labels(api),
+      requestBytes: this.#requestBytes.labels(api),
+      responseBytes: this.#responseBytes.labels(api),
+      errors: new Map(),
+    }))
+    const count = metrics.errors.getOrInsertComputed(errorCode, () => this.#requests.labels(api, errorName(errorCode)))
     count.add(1)
     metrics.seconds.observe(seconds)
     metrics.requestBytes.add(requestBytes)

@@ -66,8 +66,7 @@ export class Announcer {
   }
 
   #tell(to: Incarnation, created: readonly TopicRecord[]): Promise<boolean> {
-    const next = this.#next.get(to) ?? { ...Promise.withResolvers<boolean>(), topicIds: new Set<TopicId>() }
-    this.#next.set(to, next)
+    const next = this.#next.getOrInsertComputed(to, () => ({ ...Promise.withResolvers<boolean>(), topicIds: new Set<TopicId>() }))
     for (const { id } of created) next.topicIds.add(id)
     if (!this.#busy.has(to)) void this.#sendAll(to)
     return next.promise

@@ -46,8 +46,7 @@ export class Tunnels {
       if (admitted !== null) log.warn({ nodeId: peer.brokerId, err, ...admitted }, 'a request to another broker failed')
     }
     const connectHere = (): Duplex => connect({ ...address, noDelay: true })
-    const tunnel = this.#tunnels.get(peer.incarnation) ?? new Tunnel({ ...this.#deps, peer, failed, connectHere })
-    this.#tunnels.set(peer.incarnation, tunnel)
+    const tunnel = this.#tunnels.getOrInsertComputed(peer.incarnation, () => new Tunnel({ ...this.#deps, peer, failed, connectHere }))
     // When the network heals, the old connections could deliver requests that were repeated long ago.
     acceptor.disconnect(peer.incarnation)
     tunnel.setOpen(true)

@@ -41,8 +41,7 @@ function noteRefusal(topic: TopicRecord, partition: number, batch: Uint8Array | 
     partition >= topic.partitions
   )
     return
-  const own = refusedAtMs.get(context.signal) ?? new Map<string, number>()
-  refusedAtMs.set(context.signal, own.set(`${topic.id}/${partition}`, clock.monotonic()))
+  refusedAtMs.getOrInsertComputed(context.signal, () => new Map()).set(`${topic.id}/${partition}`, clock.monotonic())
 }
 
 /** Whether a batch for this partition may have been sent before its producer learned of the refusal of an earlier one. */

@@ -139,8 +139,7 @@ export class Publisher {
       const table = reader.openCurrent(shard.record)
       if (table === null) continue
       const version = shard.table.isLoaded ? shard.table.snapshot.version : -1
-      const seen = this.#seenCurrent.get(shard) ?? { version: Number.NaN, followsUntilMs: 0 }
-      this.#seenCurrent.set(shard, seen)
+      const seen = this.#seenCurrent.getOrInsert(shard, { version: Number.NaN, followsUntilMs: 0 })
       if (seen.version !== version) Object.assign(seen, { version, followsUntilMs: this.#nowMs + FOLLOW_MS })
       if (this.#nowMs > seen.followsUntilMs) continue
       // An error only counts as a changed schema here: the entry's job then reports why the table cannot be read.

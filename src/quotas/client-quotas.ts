@@ -212,7 +212,5 @@ function levels(user: string, clientId: string): readonly { readonly entity: str
 }
 
 function kept<T>(known: Map<string, T>, name: string, create: () => T): T {
-  let value = known.get(name)
-  if (value === undefined) known.set(name, (value = create()))
-  return value
+  return known.getOrInsertComputed(name, create)
 }

@@ -122,8 +122,7 @@ export class Access {
     if (this.#isSuper || this.#own?.(operation, type, name) === true) return true
     if (name.length > rememberedLengthMax) return this.#decide(operation, type, name)
     const kind = kindOf(operation, type)
-    let byName = this.#decisions.get(kind)
-    if (byName === undefined) this.#decisions.set(kind, (byName = new Map()))
+    const byName = this.#decisions.getOrInsertComputed(kind, () => new Map())
     const known = byName.get(name)
     if (known !== undefined) return known
     if (++this.#count > decisionsMax) {
@@ -145,9 +144,7 @@ export class Access {
   /** Whether the operation is allowed on at least one resource of the type, existing or not (KIP-679). */
   canAny(operation: Operation, type: ResourceType): boolean {
     const kind = kindOf(operation, type)
-    const decision = this.#decisionsOnAny.get(kind) ?? this.#decideOnAny(operation, type)
-    this.#decisionsOnAny.set(kind, decision)
-    return decision
+    return this.#decisionsOnAny.getOrInsertComputed(kind, () => this.#decideOnAny(operation, type))
   }
 
   #decideOnAny(operation: Operation, type: ResourceType): boolean {
@@ -221,8 +218,7 @@ class AclIndex {
     this.#acls = acls
     for (const [{ type, pattern, name }, entries] of acls) {
       if (pattern === 'LITERAL') {
-        const byName = this.#literal.get(type) ?? new Map<string, Entries>()
-        this.#literal.set(type, byName.set(name, entries))
+        this.#literal.getOrInsertComputed(type, () => new Map()).set(name, entries)
       } else {
         const prefixed = this.#prefixed.get(type) ?? { byPrefix: new Map<string, Entries>(), lengths: new Set<number>() }
         prefixed.byPrefix.set(name, entries)
@@ -233,8 +229,7 @@ class AclIndex {
   }
 
   networkOf(host: string): Network | null {
-    if (!this.#networks.has(host)) this.#networks.set(host, parseNetwork(host))
-    return this.#networks.get(host)!
+    return this.#networks.getOrInsertComputed(host, () => parseNetwork(host))
   }
 
   *ofType(wanted: ResourceType): Generator<readonly [ResourcePattern, Entries]> {

@@ -183,7 +183,5 @@ export class AuthenticationQueue {
 
 function enqueue(entry: Entry): void {
   const { applicant, bucket } = entry
-  const entries = bucket.waiting.get(applicant.ip)
-  if (entries === undefined) bucket.waiting.set(applicant.ip, [entry])
-  else entries.push(entry)
+  bucket.waiting.getOrInsert(applicant.ip, []).push(entry)
 }

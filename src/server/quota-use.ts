@@ -44,8 +44,7 @@ const usedQuotas = new WeakMap<AbortSignal, Set<string>>()
  * request of a connection that uses a quota waits for what is left of the pause.
  */
 export function owedMs(quotas: Pick<ClientQuotas, 'owedMs'>, apiKey: number, context: RequestContext): number {
-  let used = usedQuotas.get(context.signal)
-  if (used === undefined) usedQuotas.set(context.signal, (used = new Set()))
+  const used = usedQuotas.getOrInsertComputed(context.signal, () => new Set())
   const keys = Object.keys(quotaUse(apiKey, 0, 0, 0) ?? {}) as ClientQuotaKey[]
   if (!isStrictQuota(apiKey, context.apiVersion)) keys.push('controller_mutation_rate')
   let ms = 0

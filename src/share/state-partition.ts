@@ -178,8 +178,7 @@ export class ShareStatePartition {
 
   #add(key: ShareKey, { startOffset, runs }: StoredState): SharePartition {
     const partition = new SharePartition(key, new Deliveries(startOffset, runs, this.#options.observe), this.#host)
-    const partitions = this.#groups.get(key.groupId) ?? new Map<string, SharePartition>()
-    this.#groups.set(key.groupId, partitions.set(placeKey(key.topicId, key.partition), partition))
+    this.#groups.getOrInsertComputed(key.groupId, () => new Map()).set(placeKey(key.topicId, key.partition), partition)
     this.#count++
     return partition
   }

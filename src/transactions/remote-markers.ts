@@ -137,9 +137,7 @@ function byLeader(cluster: ClusterAccess, all: readonly Owed[]): Map<Incarnation
     for (const [bundle, partitions] of Map.groupBy(ids, id => bundleOf(topic, id))) {
       const leader = cluster.leaders.of(bundle)
       if (leader === null) continue
-      const deliveries = found.get(leader.broker.incarnation) ?? []
-      deliveries.push({ topicId: topic.id, leaderEpoch: leader.epoch, partitions })
-      found.set(leader.broker.incarnation, deliveries)
+      found.getOrInsert(leader.broker.incarnation, []).push({ topicId: topic.id, leaderEpoch: leader.epoch, partitions })
     }
   }
   return found

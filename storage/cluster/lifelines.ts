@@ -158,8 +158,7 @@ export class Lifelines {
   }
 
   #pairWith(peer: Incarnation): Pair {
-    if (!this.#pairs.has(peer)) this.#pairs.set(peer, new Pair(this.#deps.env.clock.monotonic()))
-    return this.#pairs.get(peer)!
+    return this.#pairs.getOrInsertComputed(peer, () => new Pair(this.#deps.env.clock.monotonic()))
   }
 
   /** Keeps the outgoing lifeline open, unless an earlier call does. */

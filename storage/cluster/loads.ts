@@ -139,8 +139,7 @@ export class Loads {
     if (leader === undefined) return
     const traffic = this.#rates.get(idle.id)
     const bundle = traffic === undefined ? idle : { ...idle, traffic }
-    let led = this.#led.get(leader)
-    if (led === undefined) this.#led.set(leader, (led = { broker: this.of(leader), bundles: [] }))
+    const led = this.#led.getOrInsertComputed(leader, () => ({ broker: this.of(leader), bundles: [] }))
     led.bundles.push(bundle)
     this.shift(bundle, undefined, led.broker)
     const isBound = bundle.isShard === true || bundle.rack !== undefined || this.state.assignments.has(bundle.id)
@@ -153,11 +152,9 @@ export function mayLeadMisplaced({ incarnations, leaders, assignments, topics }:
   const broker = incarnations.get(own)
   if (broker?.status !== 'serving') return true
   for (const [id, brokerId] of assignments) if (brokerId !== broker.brokerId && leaders.get(id)?.leader === own) return true
-  let racked = rackedBundles.get(topics)
-  if (racked === undefined) {
-    racked = [...topics.values()].filter(({ configs }) => configs[rackConfig] !== undefined).flatMap(idleBundlesOf)
-    rackedBundles.set(topics, racked)
-  }
+  const racked = rackedBundles.getOrInsertComputed(topics, () =>
+    [...topics.values()].filter(({ configs }) => configs[rackConfig] !== undefined).flatMap(idleBundlesOf),
+  )
   return racked.some(({ id, rack }) => rack !== broker.rack && leaders.get(id)?.leader === own)
 }
 
@@ -169,13 +166,10 @@ function count(broker: BrokerLoad, { partitions, traffic, slots }: BundleLoad, s
 
 /** The shards of a topic, without traffic. */
 function idleBundlesOf(topic: TopicRecord): readonly BundleLoad[] {
-  let bundles = idleBundles.get(topic)
-  if (bundles === undefined) {
-    bundles = shardIdsOf(topic).map((id, _, { length }) => {
+  return idleBundles.getOrInsertComputed(topic, () =>
+    shardIdsOf(topic).map((id, _, { length }) => {
       const { first, end } = partitionsOf(topic, id)
       return { ...weightless, id, partitions: end - first, rack: topic.configs[rackConfig], isShard: length > 1 }
-    })
-    idleBundles.set(topic, bundles)
-  }
-  return bundles
+    }),
+  )
 }

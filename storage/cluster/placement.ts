@@ -33,13 +33,12 @@ export class Placement {
       this.#loads = new Loads(state, reports, excluded)
       this.#chosen.clear()
     }
-    if (!this.#chosen.has(id))
-      this.#chosen.set(
-        id,
+    const leader = this.#chosen.getOrInsertComputed(
+      id,
+      () =>
         place(this.#loads, { ...weightless, id: firstShardId(id), partitions, rack: configs[rackConfig], isShard: shardCount(topic) > 1 })
           ?.incarnation,
-      )
-    const leader = this.#chosen.get(id)
+    )
     if (leader === undefined) return {}
     if (excluded.size === 0 || shardCount(topic) === 1) return { leader }
     // Name the shard leaders, because the journal would distribute the shards over all serving brokers, including the excluded ones.

@@ -26,8 +26,7 @@ export class Renewals {
 
   /** Returns false if the store does not tell in time. Never rejects. */
   hasRenewed(other: Incarnation): Promise<boolean> {
-    const first = this.#seen.get(other) ?? { listing: new SingleFlight(), newSpare: Promise.withResolvers<true>() }
-    this.#seen.set(other, first)
+    const first = this.#seen.getOrInsertComputed(other, () => ({ listing: new SingleFlight(), newSpare: Promise.withResolvers<true>() }))
     // A slow listing must not delay the next read, nor a blocked read the result of a listing.
     if (this.#context.locksKeys?.() === true) void first.listing.run(() => this.#listSpares(other, first))
     return Promise.race([first.newSpare.promise, this.#hasNewHeartbeat(other, first)])

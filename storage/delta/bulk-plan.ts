@@ -141,8 +141,7 @@ export function outputsOf(snapshot: SnapshotView, plan: MergePlan): PartitionRow
     const slices = snapshot.fileSlices(file)
     const scale = weightOf(file) / slices.reduce((sum, { payloadBytes, rows }) => sum + payloadBytes + rows, 0)
     for (const { partition, firstOffset, payloadBytes, rows } of slices) {
-      if (!byPartition.has(partition)) byPartition.set(partition, [])
-      byPartition.get(partition)!.push({ first: firstOffset, bytes: (payloadBytes + rows) * scale })
+      byPartition.getOrInsert(partition, []).push({ first: firstOffset, bytes: (payloadBytes + rows) * scale })
     }
   }
   const outputs: PartitionRows[][] = []

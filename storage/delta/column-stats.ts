@@ -81,8 +81,7 @@ export function packStats(stats: string | undefined): PackedStats | undefined {
   const parts = stats.split(VALUE)
   const names = parts.filter((_, at) => at % 2 === 0).join('\0')
   if (sharedNames.size === SHARED_NAMES_MAX) sharedNames.clear()
-  if (!sharedNames.has(names)) sharedNames.set(names, { names, uses: 0 })
-  const shared = (lastNames = sharedNames.get(names)!)
+  const shared = (lastNames = sharedNames.getOrInsert(names, { names, uses: 0 }))
   if (++shared.uses === PATTERN_USES && parts.length <= PATTERN_PARTS_MAX) {
     const sources = parts.map((part, at) => (at % 2 === 0 ? part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&') : VALUE.source))
     shared.pattern = new RegExp(`^${sources.join('')}$`)

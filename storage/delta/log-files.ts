@@ -158,9 +158,7 @@ export function completeCheckpoints(files: readonly LogFile[]): CheckpointFiles[
   for (const file of files) {
     if (file.kind !== 'checkpoint') continue
     const group = `${digits20(file.version)}/${file.unique ?? ''}/${file.format}/${file.parts}`
-    const members = groups.get(group)
-    if (members === undefined) groups.set(group, [file])
-    else members.push(file)
+    groups.getOrInsert(group, []).push(file)
   }
   const complete: CheckpointFiles[] = []
   for (const members of groups.values()) {

@@ -224,8 +224,7 @@ const neverNull = new Set(['partition', 'offset', 'timestampType'])
 const schemaBlockers = new WeakMap<Metadata, string | null>()
 
 function schemaBlocker(metadata: Metadata): string | null {
-  if (!schemaBlockers.has(metadata)) schemaBlockers.set(metadata, findSchemaBlocker(metadata))
-  return schemaBlockers.get(metadata) ?? null
+  return schemaBlockers.getOrInsertComputed(metadata, () => findSchemaBlocker(metadata)) ?? null
 }
 
 function findSchemaBlocker(metadata: Metadata): string | null {

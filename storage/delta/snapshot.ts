@@ -608,12 +608,7 @@ export class Snapshot implements SnapshotView {
   }
 
   #partition(partition: number): PartitionFiles {
-    let files = this.#partitions.get(partition)
-    if (files === undefined) {
-      files = { ranged: new OffsetIndex(), unknown: new Map(), appends: new Map() }
-      this.#partitions.set(partition, files)
-    }
-    return files
+    return this.#partitions.getOrInsertComputed(partition, () => ({ ranged: new OffsetIndex(), unknown: new Map(), appends: new Map() }))
   }
 }
 

@@ -29,8 +29,7 @@ export class Spans {
 
   /** Adds a span, and joins it with the spans that it overlaps. */
   add(span: Span): void {
-    const spans = this.#byPartition.get(span.partition) ?? []
-    this.#byPartition.set(span.partition, spans)
+    const spans = this.#byPartition.getOrInsert(span.partition, [])
     const at = placeOf(spans, span)
     let { first, last } = span
     let end = at

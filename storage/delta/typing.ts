@@ -55,8 +55,7 @@ const known = new WeakMap<Metadata, Typing | null>()
 
 /** Null if the table has no such property, or another program has damaged it. */
 export function typingOf(metadata: Metadata): Typing | null {
-  if (!known.has(metadata)) known.set(metadata, parsed(metadata.configuration[typingKey]))
-  return known.get(metadata)!
+  return known.getOrInsertComputed(metadata, () => parsed(metadata.configuration[typingKey]))
 }
 
 function parsed(text: string | null | undefined): Typing | null {
@@ -121,8 +120,7 @@ export function marksOfAdd({ tags, stats }: AddFile, key: string): string | unde
   if (typeof tag !== 'string') return isOwnDataFile(key) && stats?.includes('"valueTemplate"') === false ? undefined : ''
   const text = isUncounted(tag) && hasValuesAsBytes(stats ?? '') ? `${tag} ${uncheckedMark}` : tag
   if (texts.size === TEXTS_MAX) texts.clear()
-  if (!texts.has(text)) texts.set(text, text)
-  return texts.get(text)
+  return texts.getOrInsert(text, text)
 }
 
 /** Whether the statistics allow that a message is in the column `value`. A message is stored there if one of its values has no column. */
@@ -173,8 +171,7 @@ export function stalenessUnder(
   return ({ marks, key }) => {
     if (marks === undefined) return typing.format !== 'bytes'
     if (marks === '') return isOwnDataFile(key) || !wasTyped(typing)
-    if (!byMarks.has(marks)) byMarks.set(marks, parseMarks(marks).some(contradicts))
-    return byMarks.get(marks)!
+    return byMarks.getOrInsertComputed(marks, () => parseMarks(marks).some(contradicts))
   }
 }
 

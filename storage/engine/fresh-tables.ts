@@ -197,9 +197,7 @@ export class FreshTables {
 
   /** Concurrent reads of an attached table without `flush`, such as the requests that display one table, share one load of its log. */
   #sharedLoad({ id }: TopicRecord, place: AttachedPlace): Promise<TableState> {
-    const loading = this.#loading.get(id) ?? this.#load(place).finally(() => this.#loading.delete(id))
-    this.#loading.set(id, loading)
-    return loading
+    return this.#loading.getOrInsertComputed(id, () => this.#load(place).finally(() => this.#loading.delete(id)))
   }
 
   #follow(location: string): DeltaTable {

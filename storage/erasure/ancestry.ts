@@ -28,9 +28,10 @@ export async function noteAncestry(store: ObjectStore, state: JournalState, purg
 const sourceIds = new WeakMap<JournalState, ReadonlySet<TopicId>>()
 
 function sourceIdsOf(state: JournalState): ReadonlySet<TopicId> {
-  if (!sourceIds.has(state))
-    sourceIds.set(state, new Set([...storedTopics(state), ...state.deletedTopics.values()].flatMap(({ derivedFrom }) => derivedFrom ?? [])))
-  return sourceIds.get(state)!
+  return sourceIds.getOrInsertComputed(
+    state,
+    () => new Set([...storedTopics(state), ...state.deletedTopics.values()].flatMap(({ derivedFrom }) => derivedFrom ?? [])),
+  )
 }
 
 export function encodeNote({ name, derivedFrom = [] }: Note): Uint8Array[] {

@@ -172,12 +172,10 @@ function picked(
 function membership(ends: Ends): Membership {
   const known = new Map<TopicTransaction, boolean>()
   return transaction => {
-    let isIn = known.get(transaction)
-    if (isIn === undefined) {
-      isIn = isComplete(transaction) && transaction.parts.every(({ partition, lastOffset }) => lastOffset < ends(partition))
-      known.set(transaction, isIn)
-    }
-    return isIn
+    return known.getOrInsertComputed(
+      transaction,
+      () => isComplete(transaction) && transaction.parts.every(({ partition, lastOffset }) => lastOffset < ends(partition)),
+    )
   }
 }
 
@@ -189,9 +187,7 @@ class EndedByProducer {
   /** `ended`: in the order of their markers. */
   constructor(ended: readonly EndedTransaction[]) {
     for (const part of ended.toReversed()) {
-      const known = this.#parts.get(part.producerId)
-      if (known === undefined) this.#parts.set(part.producerId, [part])
-      else known.push(part)
+      this.#parts.getOrInsert(part.producerId, []).push(part)
     }
   }
 

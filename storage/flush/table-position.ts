@@ -128,9 +128,7 @@ const appendedAppIds = new WeakMap<StoredPartitionLog, string>()
 
 /** `txn.appId` of the flushes of a partition. */
 export function appIdOf(shard: FlushedShard, log: StoredPartitionLog): string {
-  let appId = appIds.get(log)
-  if (appId === undefined) appIds.set(log, (appId = flushAppId(shard.topicId, log.partition)))
-  return appId
+  return appIds.getOrInsertComputed(log, () => flushAppId(shard.topicId, log.partition))
 }
 
 export function txnOf(shard: FlushedShard, log: StoredPartitionLog): number | null {
@@ -139,8 +137,7 @@ export function txnOf(shard: FlushedShard, log: StoredPartitionLog): number | nu
 
 /** The end of the last offset reservation for appended rows that the table has settled; 0 if there is none. */
 export function settledEnd(shard: FlushedShard, log: StoredPartitionLog): Offset {
-  let appId = appendedAppIds.get(log)
-  if (appId === undefined) appendedAppIds.set(log, (appId = appendedAppId(shard.topicId, log.partition)))
+  const appId = appendedAppIds.getOrInsertComputed(log, () => appendedAppId(shard.topicId, log.partition))
   return shard.table.snapshot.txn(appId) ?? 0
 }
 

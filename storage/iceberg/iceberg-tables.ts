@@ -220,8 +220,7 @@ export class IcebergTables {
   }
 
   #grouperOf({ lineage }: TableState): FileGrouper {
-    if (!this.#groupers.has(lineage)) this.#groupers.set(lineage, new FileGrouper())
-    return this.#groupers.get(lineage)!
+    return this.#groupers.getOrInsertComputed(lineage, () => new FileGrouper())
   }
 
   #timeSlice(): TimeSlice {

@@ -39,9 +39,7 @@ export class SharedPolls {
 
   /** Resolves at the end of a poll that began after the first call for this request. */
   after(request: EndRequest): Promise<void> {
-    const poll = this.#ofRequests.get(request) ?? (this.#next ??= this.#runNext())
-    this.#ofRequests.set(request, poll)
-    return poll
+    return this.#ofRequests.getOrInsertComputed(request, () => (this.#next ??= this.#runNext()))
   }
 
   async #runNext(): Promise<void> {

@@ -125,8 +125,7 @@ export class FileCache {
   #cover(file: DataFile, start: number, end: number): Piece[] {
     if (start >= end) return []
     const isWhole = file.size <= PIECE_BYTES
-    const pieces = this.#files.get(file.key) ?? []
-    this.#files.set(file.key, pieces)
+    const pieces = this.#files.getOrInsert(file.key, [])
     const covering: Piece[] = []
     for (let i = 0, at = isWhole ? 0 : start; at < end; i++) {
       let piece = pieces[i]

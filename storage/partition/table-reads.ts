@@ -135,8 +135,7 @@ export class TableReads implements ColdReads {
     held: BatchMemory[],
     readSet = new ReadSet(),
   ): Promise<readonly Uint8Array[] | null> {
-    const known = this.#positions.get(log) ?? { positions: [], reads: null }
-    this.#positions.set(log, known)
+    const known = this.#positions.getOrInsert(log, { positions: [], reads: null })
     const position = ReadPosition.at(known.positions, fromOffset)
     this.#budget.add(position, readSet.partitions === 0)
     readSet.join(position, fromOffset, known.reads === null ? 0 : heldBytes(known.reads, fromOffset))
@@ -194,14 +193,15 @@ export class TableReads implements ColdReads {
   }
 
   #partition(log: PartitionLog, table: DeltaTable): PartitionReads {
-    let partitions = this.#partitions.get(table)
-    if (partitions === undefined) this.#partitions.set(table, (partitions = new Map()))
-    let partition = partitions.get(log.partition)
-    if (partition === undefined) {
-      partition = { chunks: new Map(), loading: new Map(), reader: null, isReadingAhead: false, offsetBytes: 0, chunkBytesMax: 0 }
-      partitions.set(log.partition, partition)
-    }
-    return partition
+    const partitions = this.#partitions.getOrInsertComputed(table, () => new Map())
+    return partitions.getOrInsertComputed(log.partition, () => ({
+      chunks: new Map(),
+      loading: new Map(),
+      reader: null,
+      isReadingAhead: false,
+      offsetBytes: 0,
+      chunkBytesMax: 0,
+    }))
   }
 
   #cached(partition: PartitionReads, offset: Offset, table: DeltaTable): Chunk | null {

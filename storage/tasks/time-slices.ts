@@ -55,9 +55,7 @@ export function yieldThenRun(clock: SliceClock, slice: () => void): void {
 }
 
 function sharedQueue(clock: SliceClock): SliceQueue {
-  let queue = queues.get(clock)
-  if (queue === undefined) queues.set(clock, (queue = new SliceQueue(clock)))
-  return queue
+  return queues.getOrInsertComputed(clock, () => new SliceQueue(clock))
 }
 
 export class TimeSlice {

@@ -28,8 +28,7 @@ export async function namedPartitions<Partition>(
       throw new RequestLimitError('the request names more partitions than the broker may have')
     }
     if (timeSlice.isOver) await timeSlice.next()
-    const known = named.get(topic) ?? new Map<number, Partition>()
-    named.set(topic, known)
+    const known = named.getOrInsertComputed(topic, () => new Map())
     for (const partition of partitions) {
       if (++count % STEP_PARTITIONS === 0 && timeSlice.isOver) await timeSlice.next()
       known.set(indexOf(partition), partition)

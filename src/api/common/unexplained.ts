@@ -9,8 +9,7 @@ const limiters = new WeakMap<Broker['env'], RateLimiter>()
 
 /** Logs the obstacle, and returns its error code. */
 export function loggedRefusal({ env, log }: Broker, api: string, { name: topic }: TopicRecord, obstacle: Obstacle): number {
-  if (!limiters.has(env)) limiters.set(env, new RateLimiter(env.clock))
-  const admitted = limiters.get(env)!.admit(`${api} ${topic}`)
+  const admitted = limiters.getOrInsertComputed(env, () => new RateLimiter(env.clock)).admit(`${api} ${topic}`)
   if (admitted !== null) log.warn({ api, topic, reason: obstacle.reason, ...admitted }, 'a topic refuses a request')
   return codeOf(obstacle)
 }

@@ -20,8 +20,7 @@ export class Outbox {
     content: Pick<Item, 'frame' | 'bytes' | 'memory'>,
     send: (pointer: Pointer | null) => Promise<Reply>,
   ): Promise<Reply> {
-    const waiting = this.#waiting.get(to) ?? new Set()
-    this.#waiting.set(to, waiting)
+    const waiting = this.#waiting.getOrInsertComputed(to, () => new Set())
     return new Promise(resolve => {
       const item: Item = {
         ...content,

@@ -100,8 +100,7 @@ export class ParcelSender {
       bytes: 0,
       timer: this.#broker.env.clock.schedule(this.#intervalMs, () => this.#seal()),
     })
-    if (!open.items.has(to)) open.items.set(to, [])
-    open.items.get(to)!.push(item)
+    open.items.getOrInsert(to, []).push(item)
     open.bytes += item.bytes
     if (open.bytes >= this.#bytesMax) this.#seal()
   }

@@ -200,9 +200,7 @@ class Plan {
 
   give(id: string, topicId: TopicId, partition: number): void {
     const topics = this.#given.get(id)!
-    const partitions = topics.get(topicId)
-    if (partitions === undefined) topics.set(topicId, new Set([partition]))
-    else partitions.add(partition)
+    topics.getOrInsertComputed(topicId, () => new Set()).add(partition)
     this.#counts.set(id, this.count(id) + 1)
   }
 

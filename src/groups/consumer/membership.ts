@@ -44,8 +44,7 @@ export function removeMember(group: ConsumerGroup, member: ConsumerMember): void
 export function own(group: ConsumerGroup, memberId: string, { assigned, revoking }: Position): void {
   for (const held of [assigned, revoking]) {
     for (const [topicId, partitions] of held) {
-      let owners = group.owners.get(topicId)
-      if (owners === undefined) group.owners.set(topicId, (owners = new Map()))
+      const owners = group.owners.getOrInsertComputed(topicId, () => new Map())
       for (const partition of partitions.keys()) owners.set(partition, memberId)
     }
   }

@@ -92,9 +92,7 @@ function ownsAny(owned: Reconciliation['owned'], held: HeldPartitions): boolean 
 }
 
 function hold(held: Held, topicId: TopicId, partition: number, since: number): void {
-  const partitions = held.get(topicId)
-  if (partitions === undefined) held.set(topicId, new Map([[partition, since]]))
-  else partitions.set(partition, since)
+  held.getOrInsertComputed(topicId, () => new Map()).set(partition, since)
 }
 
 /** Whether both have the same partitions, regardless of the epochs in which they were assigned. */

@@ -81,8 +81,7 @@ export function assign(group: ConsumerGroup, { topics, limits, now }: ConsumerWo
   for (const { id, subscription } of group.members.values()) {
     // Most members have the same subscription. They share one set, so that the assignor sees at once that it is the same.
     const key = `${subscription.topicNames.join(',')}~${subscription.topicRegex ?? ''}`
-    let topicIds = shared.get(key)
-    if (topicIds === undefined) shared.set(key, (topicIds = topicIdsOf(group, subscription, topics, partitions)))
+    const topicIds = shared.getOrInsertComputed(key, () => topicIdsOf(group, subscription, topics, partitions))
     members.push({ id, instanceId: subscription.instanceId, topicIds, current: group.target.get(id) ?? NO_PARTITIONS })
   }
   const assignor = ASSIGNORS.get(assignorOf(group, limits.assignors))

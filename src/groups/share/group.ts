@@ -203,8 +203,7 @@ function assignmentOf({ subscribedTopicNames }: Subscription, topics: TopicIndex
   const topicPartitions = subscribedTopicNames.flatMap(topicName => {
     const topic = topics.resolve(topicName)
     if (topic === undefined) return []
-    const partitions = numbers.get(topic.partitions) ?? Array.from({ length: topic.partitions }, (_, index) => index)
-    numbers.set(topic.partitions, partitions)
+    const partitions = numbers.getOrInsertComputed(topic.partitions, () => Array.from({ length: topic.partitions }, (_, index) => index))
     return [{ topicId: topic.id, topicName, partitions }]
   })
   return { topicPartitions }

@@ -26,8 +26,7 @@ export class SessionCache<S extends { readonly expiresAt: number }> {
   async get(key: string, issue: () => Promise<S>): Promise<S> {
     const entry = this.#entries.get(key)
     if (entry !== undefined && this.#clock.now() < entry.renewAt) return entry.session
-    const renewal = this.#renewals.get(key) ?? this.#renew(key, issue).finally(() => this.#renewals.delete(key))
-    this.#renewals.set(key, renewal)
+    const renewal = this.#renewals.getOrInsertComputed(key, () => this.#renew(key, issue).finally(() => this.#renewals.delete(key)))
     return await renewal
   }
 

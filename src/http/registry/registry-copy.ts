@@ -103,12 +103,7 @@ export class RegistryCopy implements LinkedRegistry {
       const uses = await this.#prompt.usesOf(ref)
       for (const { subject, version } of uses?.slice(0, LOOKUP_VERSIONS_MAX) ?? []) await this.#add(this.#prompt, subject, version)
     }
-    if (!this.#lookups.has(ref))
-      this.#lookups.set(
-        ref,
-        explained(lookUp).finally(() => this.#lookups.delete(ref)),
-      )
-    return this.#lookups.get(ref)!
+    return this.#lookups.getOrInsertComputed(ref, () => explained(lookUp).finally(() => this.#lookups.delete(ref)))
   }
 
   copyNew(): Promise<void> {

@@ -299,8 +299,7 @@ export class Copier implements FetcherOwner {
   #fetch(stretch: Stretch): void {
     const { partition, brokerId } = stretch
     partition.stretch = stretch
-    if (!this.#fetchers.has(brokerId)) this.#fetchers.set(brokerId, new Fetcher(this.#context, brokerId, this))
-    this.#fetchers.get(brokerId)!.add(stretch)
+    this.#fetchers.getOrInsertComputed(brokerId, () => new Fetcher(this.#context, brokerId, this)).add(stretch)
   }
 }
 

@@ -82,8 +82,7 @@ export class EndLookups {
   }
 
   #questionsTo(brokerId: number): SharedQuestions<PartitionLog, true> {
-    if (!this.#byBroker.has(brokerId)) this.#byBroker.set(brokerId, new SharedQuestions(this.#context, logs => this.#ask(brokerId, logs)))
-    return this.#byBroker.get(brokerId)!
+    return this.#byBroker.getOrInsertComputed(brokerId, () => new SharedQuestions(this.#context, logs => this.#ask(brokerId, logs)))
   }
 
   /** Asks one source broker for end offsets, and returns the logs for which it answered. Rejects with SourceError. */

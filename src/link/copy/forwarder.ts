@@ -167,8 +167,7 @@ export class Forwarder {
   #lineOf(brokerId: number, connectionId: string): Line {
     const channel = `produce-${Buffer.from(connectionId).reduce((sum, byte) => sum + byte, 0) % CHANNELS}`
     const key = `${brokerId}/${channel}`
-    if (!this.#lines.has(key)) this.#lines.set(key, { brokerId, channel, waiting: [], requests: 0, isSleeping: false })
-    return this.#lines.get(key)!
+    return this.#lines.getOrInsert(key, { brokerId, channel, waiting: [], requests: 0, isSleeping: false })
   }
 
   #send(line: Line): void {

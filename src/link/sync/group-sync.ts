@@ -183,8 +183,7 @@ export class GroupSync {
     const { topics, env } = this.#context
     if (offsets.length === 0) return null
     await topics.autoCreate(OFFSETS_TOPIC)
-    const seen = this.#seen.get(groupId) ?? new Map<string, Seen>()
-    this.#seen.set(groupId, seen)
+    const seen = this.#seen.getOrInsertComputed(groupId, () => new Map())
     const copies = offsets.map(answered => {
       const key = keyOf(answered)
       const before = seen.get(key)

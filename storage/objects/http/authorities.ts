@@ -19,8 +19,7 @@ const extras = new Map<string, Authorities>()
 /** Follows the file in NODE_EXTRA_CA_CERTS, which Node reads only once. Undefined without that variable. */
 export function extraAuthorities({ NODE_EXTRA_CA_CERTS: path }: Variables = {}): Authorities | undefined {
   if (!path) return undefined
-  if (!extras.has(path)) extras.set(path, following(path, null, undefined))
-  return extras.get(path)
+  return extras.getOrInsertComputed(path, () => following(path, null, undefined))
 }
 
 /** Without `known`, `context` stands for the first content of the file. */

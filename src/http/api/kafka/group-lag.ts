@@ -80,9 +80,7 @@ export async function lagsOf(context: Context, groups: readonly DescribedGroup[]
     const rowOf = ({ topic, partition }: Place): PartitionLag => {
       const key = keyOf({ topic, partition })
       const { start: startOffset = null, end: endOffset = null } = bounds.get(key) ?? {}
-      if (!rows.has(key))
-        rows.set(key, { topic, partition, offset: null, startOffset, endOffset, lag: null, lagSeconds: null, member: null })
-      return rows.get(key)!
+      return rows.getOrInsert(key, { topic, partition, offset: null, startOffset, endOffset, lag: null, lagSeconds: null, member: null })
     }
     for (const committed of offsets.get(group.id) ?? []) Object.assign(rowOf(committed), committed)
     for (const member of group.members) {

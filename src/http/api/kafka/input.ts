@@ -20,8 +20,7 @@ const plans = new Map<RouteKey, Plan>()
 
 /** Returns the input with its defaults. Rejects with ApiError. */
 export async function checkedInput(key: RouteKey, input: unknown, clock: SliceClock): Promise<never> {
-  if (!plans.has(key)) plans.set(key, planOf(routes[key].input))
-  const { outline, lists } = plans.get(key)!
+  const { outline, lists } = plans.getOrInsertComputed(key, () => planOf(routes[key].input))
   const checked = parsed(outline, input, [])
   const timeSlice = new TimeSlice(clock)
   for (const [name, { element }] of lists) {

@@ -27,8 +27,7 @@ export function avroLayout(schema: AvroType, isDeclared = false): Layout {
     switch (type.kind) {
       case 'record':
       case 'enum':
-        if (!indexes.has(type)) indexes.set(type, indexes.size)
-        return indexes.get(type)!
+        return indexes.getOrInsert(type, indexes.size)
       case 'array':
         return ['array', typeOf(type.element)]
       case 'map':

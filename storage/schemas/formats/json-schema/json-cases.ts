@@ -51,8 +51,7 @@ export class Cases {
   #valuesOf(schema: JsonObject): ReadonlyMap<string, Json> | null {
     const list = schema['const'] === undefined ? schema['enum'] : [schema['const']]
     if (!isList(list)) return null
-    if (!this.#values.has(schema)) this.#values.set(schema, new Map(list.map(value => [keyOf(value), value])))
-    return this.#values.get(schema)!
+    return this.#values.getOrInsertComputed(schema, () => new Map(list.map(value => [keyOf(value), value])))
   }
 
   /** Adds the schemas to each of the alternatives, which multiplies them if the schemas have alternatives themselves. */

@@ -106,15 +106,16 @@ class Inclusion {
   /** Most branches of a large union are unchanged or keep their order, so each case of the writer needs only a few tries. */
   *#likeliestFirst(branches: readonly Json[], { parts }: Case): Generator<Json> {
     if (branches.length <= FEW_BRANCHES) return yield* branches
-    const union = this.#unions.get(branches) ?? { positions: new Map(branches.map((branch, at) => [this.#textOf(branch), at])), last: 0 }
-    this.#unions.set(branches, union)
+    const union = this.#unions.getOrInsertComputed(branches, () => ({
+      positions: new Map(branches.map((branch, at) => [this.#textOf(branch), at])),
+      last: 0,
+    }))
     const start = parts.map(part => union.positions.get(this.#textOf(part))).find(at => at !== undefined) ?? union.last
     for (let tried = 0; tried < branches.length; tried++) yield branches[(union.last = (start + tried) % branches.length)]!
   }
 
   #textOf(schema: Json): string {
-    if (!this.#texts.has(schema)) this.#texts.set(schema, keyOf(schema))
-    return this.#texts.get(schema)!
+    return this.#texts.getOrInsertComputed(schema, () => keyOf(schema))
   }
 
   #narrowerKeywords(reader: JsonObject, one: Case): string[] {
@@ -254,8 +255,7 @@ class Inclusion {
   }
 
   #idOf(schema: Json): number {
-    if (!this.#ids.has(schema)) this.#ids.set(schema, this.#ids.size)
-    return this.#ids.get(schema)!
+    return this.#ids.getOrInsert(schema, this.#ids.size)
   }
 }
 

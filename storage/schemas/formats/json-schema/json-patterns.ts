@@ -38,8 +38,7 @@ export class Patterns {
 
   /** Null if RE2 cannot run the pattern, as with a look-ahead. */
   matches(pattern: string, text: string): boolean | null {
-    if (!this.#compiled.has(pattern)) this.#compiled.set(pattern, compiled(pattern, this.#budget))
-    const program = this.#compiled.get(pattern)
+    const program = this.#compiled.getOrInsertComputed(pattern, () => compiled(pattern, this.#budget))
     this.#budget.spend(((program?.programSize() ?? 0) * text.length) / 100)
     return program?.matcher(text).find() ?? null
   }

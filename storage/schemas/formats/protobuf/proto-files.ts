@@ -68,9 +68,7 @@ export function inspectProto({ text, dependencies }: Pick<SchemaSource, 'text' |
 
   const unknownOptions = new Map<object, WrittenOption[]>()
   const keep = (owner: Owner, option: WrittenOption): void => {
-    const kept = unknownOptions.get(owner) ?? []
-    kept.push(option)
-    unknownOptions.set(owner, kept)
+    unknownOptions.getOrInsert(owner, []).push(option)
   }
   const setStandardOptions = (owner: Owner, options: readonly WrittenOption[]): void => {
     for (const option of options) if (!isCustom(option) && !setOption(owner, option)) keep(owner, option)

@@ -21,8 +21,7 @@ import type { ProtoSchema } from './proto-files.ts'
 export function protoLayout({ file, registry }: ProtoSchema, isDeclared = false): Layout {
   const indexes = new Map<DescMessage | DescEnum, number>()
   const indexOf = (type: DescMessage | DescEnum): number => {
-    if (!indexes.has(type)) indexes.set(type, indexes.size)
-    return indexes.get(type)!
+    return indexes.getOrInsert(type, indexes.size)
   }
 
   const itemOf = (field: DescField): LayoutType => {

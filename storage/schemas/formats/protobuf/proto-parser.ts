@@ -294,9 +294,7 @@ class Parser {
       if (isExtension) tokens.expect(')')
     } while (tokens.accept('.'))
     tokens.expect('=')
-    const options = this.options.get(owner) ?? []
-    options.push({ path, value: this.#optionValue() })
-    this.options.set(owner, options)
+    this.options.getOrInsert(owner, []).push({ path, value: this.#optionValue() })
   }
 
   /** Returns the tokens of the value without comments. A list in brackets is accepted as a value too, because Java's client writes such. */
