@@ -93,9 +93,8 @@ function onlyOf(request: AddPartitionsToTxnRequest): Asked {
 function partitionsOf({ topics }: Asked): Partitions {
   const all = new Map<string, Set<number>>()
   for (const { name, partitions } of topics) {
-    const known = all.get(name)
-    if (known === undefined) all.set(name, new Set(partitions))
-    else for (const partition of partitions) known.add(partition)
+    const known = all.getOrInsertComputed(name, () => new Set())
+    for (const partition of partitions) known.add(partition)
   }
   return all
 }

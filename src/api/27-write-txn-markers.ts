@@ -30,11 +30,7 @@ export const writeTxnMarkers: ApiHandler<WriteTxnMarkersRequest, WriteTxnMarkers
           clock,
           (partitionIndex, { name }) => {
             const key = `${partitionIndex}/${name}`
-            const known = written.get(key)
-            if (known !== undefined) return known
-            const errorCode = broker.transactions.writeMarker(name, partitionIndex, ending, oldestEpoch)
-            written.set(key, errorCode)
-            return errorCode
+            return written.getOrInsertComputed(key, () => broker.transactions.writeMarker(name, partitionIndex, ending, oldestEpoch))
           },
         )
         const topics = marker.topics.map(({ name, partitionIndexes }, i) => ({

@@ -523,11 +523,10 @@ export class OffsetRequests {
     for (const [name, partitions] of entry.offsets.topics()) {
       const topicId = topics.resolve(name)?.id
       if (topicId === undefined) continue
-      const offsets = byTopic.get(topicId) ?? new Map<number, number | null>()
+      const offsets = byTopic.getOrInsertComputed(topicId, () => new Map())
       // A negative offset stands for none.
       for (const [partition, value] of partitions) if (belongsTo(value, topicId) && value.offset >= 0) offsets.set(partition, value.offset)
       times.set(topicId, new Map(Array.from(partitions, ([partition, value]) => [partition, value.commitTimestampMs])))
-      byTopic.set(topicId, offsets)
     }
     for (const [topicId, offsets] of byTopic)
       if (offsets.size > 0)

@@ -40,9 +40,8 @@ export function assignedPartitions(entry: GroupEntry, topics: TopicIndex): Map<T
   for (const { topic: name, partitions } of assignments(entry, topics)) {
     const topic = topics.resolve(name)
     if (topic === undefined) continue
-    const all = found.get(topic.id) ?? []
+    const all = found.getOrInsert(topic.id, [])
     for (const partition of partitions) if (partition >= 0 && partition < topic.partitions) all.push(partition)
-    found.set(topic.id, all)
   }
   return found
 }

@@ -50,9 +50,7 @@ export class TopicTraffic {
 
   /** Returns the tallies of a topic, and counts `bytes` towards its rank. */
   of(topic: string, bytes: number): Traffic<Tally> {
-    const recent = this.#recent.get(topic)
-    if (recent === undefined) this.#recent.set(topic, { bytes })
-    else recent.bytes += bytes
+    this.#recent.getOrInsert(topic, { bytes: 0 }).bytes += bytes
     const known = this.#labelled.get(topic)
     if (known !== undefined) return known
     // A request can end after its topic was deleted.

@@ -135,8 +135,8 @@ export class ClientQuotas {
       const perSecond = found.limits[key]!
       const name = `${key} ${found.sharedBy}`
       if (key === 'controller_mutation_rate') {
-        mutations = { perSecond, bucket: kept(this.#buckets, name, () => new TokenBucket(mutationWindows)) }
-      } else measured.push({ key, perSecond, rate: kept(this.#rates, name, () => new WindowedRate(windows)) })
+        mutations = { perSecond, bucket: this.#buckets.getOrInsertComputed(name, () => new TokenBucket(mutationWindows)) }
+      } else measured.push({ key, perSecond, rate: this.#rates.getOrInsertComputed(name, () => new WindowedRate(windows)) })
     }
     return { measured, mutations }
   }
@@ -209,8 +209,4 @@ function levels(user: string, clientId: string): readonly { readonly entity: str
     { entity: clientAlone, sharedBy: clientAlone },
     { entity: entityText({ 'client-id': null }), sharedBy: clientAlone },
   ]
-}
-
-function kept<T>(known: Map<string, T>, name: string, create: () => T): T {
-  return known.getOrInsertComputed(name, create)
 }

@@ -220,10 +220,9 @@ class AclIndex {
       if (pattern === 'LITERAL') {
         this.#literal.getOrInsertComputed(type, () => new Map()).set(name, entries)
       } else {
-        const prefixed = this.#prefixed.get(type) ?? { byPrefix: new Map<string, Entries>(), lengths: new Set<number>() }
+        const prefixed = this.#prefixed.getOrInsertComputed(type, () => ({ byPrefix: new Map(), lengths: new Set() }))
         prefixed.byPrefix.set(name, entries)
         prefixed.lengths.add(name.length)
-        this.#prefixed.set(type, prefixed)
       }
     }
   }

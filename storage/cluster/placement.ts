@@ -33,12 +33,8 @@ export class Placement {
       this.#loads = new Loads(state, reports, excluded)
       this.#chosen.clear()
     }
-    const leader = this.#chosen.getOrInsertComputed(
-      id,
-      () =>
-        place(this.#loads, { ...weightless, id: firstShardId(id), partitions, rack: configs[rackConfig], isShard: shardCount(topic) > 1 })
-          ?.incarnation,
-    )
+    const load = { ...weightless, id: firstShardId(id), partitions, rack: configs[rackConfig], isShard: shardCount(topic) > 1 }
+    const leader = this.#chosen.getOrInsertComputed(id, () => place(this.#loads!, load)?.incarnation)
     if (leader === undefined) return {}
     if (excluded.size === 0 || shardCount(topic) === 1) return { leader }
     // Name the shard leaders, because the journal would distribute the shards over all serving brokers, including the excluded ones.

@@ -83,7 +83,7 @@ export function packStats(stats: string | undefined): PackedStats | undefined {
   if (sharedNames.size === SHARED_NAMES_MAX) sharedNames.clear()
   const shared = (lastNames = sharedNames.getOrInsert(names, { names, uses: 0 }))
   if (++shared.uses === PATTERN_USES && parts.length <= PATTERN_PARTS_MAX) {
-    const sources = parts.map((part, at) => (at % 2 === 0 ? part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&') : VALUE.source))
+    const sources = parts.map((part, at) => (at % 2 === 0 ? RegExp.escape(part) : VALUE.source))
     shared.pattern = new RegExp(`^${sources.join('')}$`)
   }
   return { names: shared.names, values: parts.filter((_, at) => at % 2 === 1).join('\0') }

@@ -130,9 +130,7 @@ export function byBlock(snapshot: SnapshotView, shared: readonly TableFile[]): {
   for (const file of shared) {
     const { first, last } = snapshot.partitionSpan(file)!
     const { size, index } = blockOf(first, last)
-    const block = blocks.get(`${size}/${index}`)
-    if (block === undefined) blocks.set(`${size}/${index}`, { size, files: [file] })
-    else block.files.push(file)
+    blocks.getOrInsert(`${size}/${index}`, { size, files: [] }).files.push(file)
   }
   return Array.from(blocks.values(), ({ size, files }) => ({ size, files: inWrittenOrder(snapshot, files) }))
 }

@@ -196,10 +196,8 @@ function protocolBlocker(protocol: Protocol): string | null {
   for (const feature of protocol.readerFeatures ?? []) {
     if (!harmlessReaderFeatures.has(feature)) return `the table uses the feature "${feature}", which is not supported`
   }
-  for (const feature of protocol.writerFeatures ?? []) {
-    if (!harmlessWriterFeatures.has(feature)) return `the table uses the feature "${feature}", which is not supported`
-  }
-  return null
+  const feature = protocol.writerFeatures?.find(one => !harmlessWriterFeatures.has(one))
+  return feature === undefined ? null : `the table uses the feature "${feature}", which is not supported`
 }
 
 function mappingBlocker(configuration: Readonly<Record<string, string>>): string | null {
@@ -211,10 +209,8 @@ function propertyBlocker(configuration: Readonly<Record<string, string>>): strin
   for (const name of ['delta.enableRowTracking', 'delta.enableInCommitTimestamps']) {
     if (isTrue(configuration[name])) return `the table sets ${name}, which is not supported`
   }
-  for (const name of Object.keys(configuration)) {
-    if (name.startsWith('delta.constraints.')) return `the table has the CHECK constraint ${name}, which is not supported`
-  }
-  return null
+  const name = Object.keys(configuration).find(key => key.startsWith('delta.constraints.'))
+  return name === undefined ? null : `the table has the CHECK constraint ${name}, which is not supported`
 }
 
 /** Columns that are never null in rows that Bayou writes. */
@@ -224,7 +220,7 @@ const neverNull = new Set(['partition', 'offset', 'timestampType'])
 const schemaBlockers = new WeakMap<Metadata, string | null>()
 
 function schemaBlocker(metadata: Metadata): string | null {
-  return schemaBlockers.getOrInsertComputed(metadata, () => findSchemaBlocker(metadata)) ?? null
+  return schemaBlockers.getOrInsertComputed(metadata, () => findSchemaBlocker(metadata))
 }
 
 function findSchemaBlocker(metadata: Metadata): string | null {

@@ -20,16 +20,13 @@ const known = new WeakMap<Metadata, readonly ValueField[]>()
 
 /** Columns of the table that fields of messages can have; those of the topic schema are not among them. */
 export function valueFieldsOf(metadata: Metadata): readonly ValueField[] {
-  let fields = known.get(metadata)
-  if (fields === undefined) {
+  return known.getOrInsertComputed(metadata, () => {
     const columns = parseSchema(metadata.schemaString) ?? []
     const declared = declaredIn(columns)
-    fields = columns
+    return columns
       .filter(({ name }) => !ownNames.has(name) && !isRepeatedStep(name))
       .map(column => valueField(column, declared.has(column)))
-    known.set(metadata, fields)
-  }
-  return fields
+  })
 }
 
 /** The columns of `valueFieldsOf` that another program added before the first message, or whose type no message can fill. */

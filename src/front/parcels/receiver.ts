@@ -30,13 +30,12 @@ export function parcelHandlers(handleFrame: HandleFrame, budget: ForwardingBudge
   const ranges = new WeakMap<AbortSignal, Map<number, Range>>()
 
   const rangesOf = (peer: AbortSignal): Map<number, Range> => {
-    if (!ranges.has(peer)) {
-      ranges.set(peer, new Map())
+    return ranges.getOrInsertComputed(peer, () => {
       peer.addEventListener('abort', () => {
         for (const parcel of rangesOf(peer).keys()) close(peer, parcel)
       })
-    }
-    return ranges.get(peer)!
+      return new Map()
+    })
   }
 
   const close = (peer: AbortSignal, parcel: number): void => {

@@ -93,8 +93,7 @@ export function dismiss(group: ConsumerGroup, members: readonly ConsumerMember[]
 
 function mayBecomeClassic({ members }: ConsumerGroup, { downgrade, classicMaxSize }: ConsumerLimits): boolean {
   if (!downgrade || members.size === 0 || members.size > classicMaxSize) return false
-  for (const { subscription } of members.values()) if (subscription.classic === null) return false
-  return true
+  return members.values().every(({ subscription }) => subscription.classic !== null)
 }
 
 /** Removes a member and returns its tombstones. */

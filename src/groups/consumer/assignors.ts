@@ -178,9 +178,7 @@ function currentOf(current: Partitions, free: FreePartitions): [TopicId, number]
 }
 
 function sameSet(a: ReadonlySet<TopicId>, b: ReadonlySet<TopicId>): boolean {
-  if (a.size !== b.size) return false
-  for (const element of a) if (!b.has(element)) return false
-  return true
+  return a.size === b.size && a.isSubsetOf(b)
 }
 
 class Plan {

@@ -214,11 +214,8 @@ export function admitConsumerFetch(group: ConsumerGroup, memberId: string | null
 }
 
 export function subscribesTo(group: ConsumerGroup, topic: string): boolean {
-  for (const { subscription } of group.members.values()) {
-    if (subscription.topicNames.includes(topic)) return true
-  }
-  for (const { topics } of group.regexes.values()) if (topics.includes(topic)) return true
-  return false
+  if (group.members.values().some(({ subscription }) => subscription.topicNames.includes(topic))) return true
+  return group.regexes.values().some(({ topics }) => topics.includes(topic))
 }
 
 export function refused({ errorCode, message }: Refusal): HeartbeatReply {

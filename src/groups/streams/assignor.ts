@@ -41,9 +41,8 @@ export function assign(members: readonly Candidate[], subtopologies: Layout['sub
     }
   }
   const slots = members.map(member => {
-    const process = processes.get(member.processId) ?? { slots: [], tasks: new Set() }
+    const process = processes.getOrInsertComputed(member.processId, () => ({ slots: [], tasks: new Set() }))
     const slot: Slot = { member, tasks: new Map(), process }
-    processes.set(member.processId, process)
     process.slots.push(slot)
     for (const [task, role] of member.target) placements.get(task)?.before[role].push(slot)
     for (const task of member.stored) placements.get(task)?.before.stored.push(slot)
