@@ -67,8 +67,6 @@ interface Repetition {
 }
 
 export interface LaterErasures {
-  /** By the id that the topic has in the backup. */
-  readonly repetitions: ReadonlyMap<TopicId, Repetition>
   /** Erasures that were requested after this time are unknown. Null if the store of the backup's cluster was read. */
   readonly knownUntilMs: number | null
   /**
@@ -164,7 +162,7 @@ export async function findLaterErasures(
     await atOnce(READS_AT_ONCE, orders, order => writeOrder(store, order))
     return orders
   }
-  return { repetitions, knownUntilMs, write }
+  return { knownUntilMs, write }
 }
 
 /** The objects below `erasuresPrefix` in the backup and in all other sources of a restore. */

@@ -13,7 +13,8 @@ import { listLog } from './log-files.ts'
 import type { RecentCommits } from './recent-commits.ts'
 import type { TableOptions } from './table-options.ts'
 
-export const validityMsDefault = 60_000
+/** If a commit took longer than this, the tail of the log is read to find out whether it counts. */
+export const validityMs = 60_000
 
 export type Written =
   | { readonly kind: 'created' }
@@ -64,7 +65,7 @@ export class LogWriter {
         case 'taken':
           return { kind: 'taken', commit: await parseCommitInSlices(outcome.winner, key, clock) }
         case 'created': {
-          const isLate = clock.monotonic() - startedMs > (this.#options.validityMs ?? validityMsDefault)
+          const isLate = clock.monotonic() - startedMs > validityMs
           if (isLate && !(await this.#isInHistory(version, commitId))) return { kind: 'hole' }
           this.#recent.add(version, commit, lines)
           return { kind: 'created' }

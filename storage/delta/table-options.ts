@@ -16,8 +16,6 @@ export interface TableOptions {
   readonly isReadOnly?: boolean
   /** How long one commit waits for the store to answer, milliseconds. Default 30,000. */
   readonly commitTimeoutMs?: number
-  /** If a commit took longer than this, the tail of the log is read to find out whether it counts. Milliseconds, default 60,000. */
-  readonly validityMs?: number
   /** Most times that a change is rebased over commits of other writers before it is given up. Default 64. */
   readonly rebaseTriesMax?: number
 }

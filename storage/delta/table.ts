@@ -26,7 +26,7 @@ import { incidentOf, withIncidents } from './incidents.ts'
 import type { Incident } from './incidents.ts'
 import { parallelGets, readInOrder } from './load.ts'
 import type { LoadedTable } from './load.ts'
-import { LogWriter, validityMsDefault } from './log-writer.ts'
+import { LogWriter, validityMs } from './log-writer.ts'
 import { missingFiles } from './missing-files.ts'
 import { RecentCommits } from './recent-commits.ts'
 import type { CommitCopy } from './recent-commits.ts'
@@ -77,7 +77,6 @@ export class DeltaTable {
   readonly #env: Env
   readonly #options: TableOptions
   readonly #owner: TableOwner
-  readonly #validityMs: number
   #snapshot: Snapshot | undefined
   /** The snapshot may differ from the log and must be read anew. */
   #stale = false
@@ -104,7 +103,6 @@ export class DeltaTable {
     this.location = location
     this.#options = options
     this.#owner = options.owner ?? {}
-    this.#validityMs = options.validityMs ?? validityMsDefault
     this.recent = new RecentCommits(store, env.clock, location, this.#owner)
     this.#writer = new LogWriter(store, env, location, this.recent, options)
     this.#loader = new TableLoader(store, env, location, this.recent, this.#writer, { ...options, report: this.report.bind(this) })
@@ -463,7 +461,7 @@ export class DeltaTable {
   async #fresh(): Promise<Snapshot> {
     const snapshot = this.#snapshot
     if (snapshot === undefined || this.#stale) return this.#load()
-    if (this.#env.clock.monotonic() - this.#confirmedAt > this.#validityMs) {
+    if (this.#env.clock.monotonic() - this.#confirmedAt > validityMs) {
       if ((await this.#store.head(deltaCommitKey(this.location, snapshot.version))) === null) return this.#load()
       const hint = this.#owner.isSplit === true ? await readHint(this.#store, this.location) : null
       if (hint !== null && hint.version > snapshot.version) return this.#load()

@@ -8,9 +8,7 @@ export interface FlushResult {
   readonly bytes: number
   readonly millis: number
   readonly version: number
-  /** Rows whose message is stored as bytes in `value` although the topic has typed columns. */
-  readonly valuesAsBytes: number
-  /** The same rows, counted by reason. */
+  /** Rows whose message is stored as bytes in `value` although the topic has typed columns, counted by reason. */
   readonly asBytes?: AsBytesCounts
   /** Fields of these messages that got no column. */
   readonly missed?: readonly MissedField[]

@@ -392,9 +392,8 @@ export class Flusher {
     const rows = files.reduce((sum, file) => sum + file.rows, 0)
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
     const asBytes = joinedCounts(files.map(({ encoded }) => asBytesCountsOf(encoded)))
-    const valuesAsBytes = Object.values(asBytes).reduce((sum, count) => sum + count, 0)
     const missed = files.flatMap(({ encoded }) => encoded.values?.missed ?? [])
-    const values = { valuesAsBytes, asBytes, missed, isPlain: files.every(({ encoded }) => isPlain(encoded)) }
+    const values = { asBytes, missed, isPlain: files.every(({ encoded }) => isPlain(encoded)) }
     observer.flushed(shard, { rows, bytes, millis: env.clock.monotonic() - startedMs, version, ...values })
     shard.committed(files.flatMap(({ path, encoded: { parquet } }) => (parquet === null ? [] : [{ path, parquet }])))
   }

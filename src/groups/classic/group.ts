@@ -252,7 +252,6 @@ function rejoinStatic(s: GroupStep, event: JoinEvent, oldId: string): void {
       return persist(s, {
         kind: 'staticMember',
         generation: group.generation,
-        instanceId: event.instanceId as string,
         memberId: member.id,
         ticket: event.ticket,
         supportsSkippingAssignment: event.supportsSkippingAssignment,

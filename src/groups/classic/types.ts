@@ -185,7 +185,6 @@ export type PersistPurpose =
   | {
       readonly kind: 'staticMember'
       readonly generation: number
-      readonly instanceId: string
       readonly memberId: string
       readonly ticket: JoinTicket
       readonly supportsSkippingAssignment: boolean
