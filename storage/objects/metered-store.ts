@@ -1,11 +1,11 @@
 /** Reports every operation of a store to a callback, with what it was for. */
 import type { Clock } from '../env.ts'
-import type { DeletionRules } from './deletion-rules.ts'
 import { bodyBytes } from './keys.ts'
 import { bodyOf, multipart } from './multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind, StoreOperation } from './object-store.ts'
 import { StoreError } from './object-store.ts'
 import { RetryingStore } from './retrying-store.ts'
+import { StoreWrapper } from './store-wrapper.ts'
 
 /**
  * What a request is for. Metrics have a series for each, so there are few.
@@ -40,36 +40,29 @@ export function metered(
   return new MeteredStore(store, clock, observe, cause)
 }
 
-export class MeteredStore implements ObjectStore {
-  readonly description: string
-  readonly url: string
-  readonly endpoint: string | null
-  readonly inner: ObjectStore
+export class MeteredStore extends StoreWrapper implements ObjectStore {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #observe: (observation: StoreObservation) => void
   readonly #cause: StoreCause | undefined
 
   /** `observe` must not throw. Without `cause`, the key of each request determines it. */
   constructor(inner: ObjectStore, clock: Pick<Clock, 'monotonic'>, observe: (observation: StoreObservation) => void, cause?: StoreCause) {
-    this.description = inner.description
-    this.url = inner.url
-    this.endpoint = inner.endpoint
-    this.inner = inner
+    super(inner)
     this.#clock = clock
     this.#observe = observe
     this.#cause = cause
   }
 
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
-    return this.#run('get', key, this.inner.get(key, bytesMax), readOutcome, readBytes)
+    return this.#run('get', key, this.inner.get(key, bytesMax), readBytes, readOutcome)
   }
 
   async getRange(key: string, start: number, endExclusive: number): Promise<Uint8Array | null> {
-    return this.#run('getRange', key, this.inner.getRange(key, start, endExclusive), readOutcome, readBytes)
+    return this.#run('getRange', key, this.inner.getRange(key, start, endExclusive), readBytes, readOutcome)
   }
 
   async head(key: string): Promise<ObjectMeta | null> {
-    return this.#run('head', key, this.inner.head(key), readOutcome, () => 0)
+    return this.#run('head', key, this.inner.head(key), () => 0, readOutcome)
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
@@ -78,67 +71,35 @@ export class MeteredStore implements ObjectStore {
       'putIfAbsent',
       key,
       this.inner.putIfAbsent(key, body, signal),
-      outcome => outcome.kind,
       () => bytes,
+      outcome => outcome.kind,
     )
   }
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
     const bytes = bodyBytes(body)
-    return this.#run(
-      'put',
-      key,
-      this.inner.put(key, body),
-      () => 'ok',
-      () => bytes,
-    )
+    return this.#run('put', key, this.inner.put(key, body), () => bytes)
   }
 
   async multipart(key: string, step: MultipartStep): Promise<string> {
     const bytes = bodyBytes(bodyOf(step))
-    return this.#run(
-      step.kind === 'abort' ? 'delete' : 'put',
-      key,
-      multipart(this.inner, key, step),
-      () => 'ok',
-      () => bytes,
-    )
+    return this.#run(step.kind === 'abort' ? 'delete' : 'put', key, multipart(this.inner, key, step), () => bytes)
   }
 
   async list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {
-    return this.#run(
-      'list',
-      prefix,
-      this.inner.list(prefix, options),
-      () => 'ok',
-      () => 0,
-    )
+    return this.#run('list', prefix, this.inner.list(prefix, options))
   }
 
   async delete(keys: readonly string[]): Promise<void> {
-    return this.#run(
-      'delete',
-      keys[0] ?? '',
-      this.inner.delete(keys),
-      () => 'ok',
-      () => 0,
-    )
-  }
-
-  async deletionRules(folders: readonly string[]): Promise<readonly DeletionRules[]> {
-    return (await this.inner.deletionRules?.(folders)) ?? []
-  }
-
-  async close(): Promise<void> {
-    await this.inner.close()
+    return this.#run('delete', keys[0] ?? '', this.inner.delete(keys))
   }
 
   async #run<T>(
     operation: StoreOperation,
     key: string,
     work: Promise<T>,
-    outcomeOf: (result: T) => StoreObservation['outcome'],
-    bytesOf: (result: T) => number,
+    bytesOf: (result: T) => number = () => 0,
+    outcomeOf: (result: T) => StoreObservation['outcome'] = () => 'ok',
   ): Promise<T> {
     const started = this.#clock.monotonic()
     const cause = this.#cause ?? causeOf(operation, key)

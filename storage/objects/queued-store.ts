@@ -4,74 +4,59 @@
  */
 import type { Clock } from '../env.ts'
 import { lanesPrefix, parcelPrefix } from '../paths.ts'
-import type { DeletionRules } from './deletion-rules.ts'
 import { bodyBytes } from './keys.ts'
 import { multipart } from './multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
 import { StoreError } from './object-store.ts'
+import { StoreWrapper } from './store-wrapper.ts'
 import type { Uplink, Upload, UploadPurpose } from './uplink.ts'
 
-export class QueuedStore implements ObjectStore {
-  readonly description: string
-  readonly url: string
-  readonly endpoint: string | null
-  readonly #inner: ObjectStore
+export class QueuedStore extends StoreWrapper implements ObjectStore {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #uplink: Uplink
   readonly #purpose: UploadPurpose | undefined
 
   /** Without `purpose`, the key of each write determines it. */
   constructor(inner: ObjectStore, clock: Pick<Clock, 'monotonic'>, uplink: Uplink, purpose?: UploadPurpose) {
-    this.description = inner.description
-    this.url = inner.url
-    this.endpoint = inner.endpoint
-    this.#inner = inner
+    super(inner)
     this.#clock = clock
     this.#uplink = uplink
     this.#purpose = purpose
   }
 
   get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
-    return this.#inner.get(key, bytesMax)
+    return this.inner.get(key, bytesMax)
   }
 
   getRange(key: string, start: number, endExclusive: number): Promise<Uint8Array | null> {
-    return this.#inner.getRange(key, start, endExclusive)
+    return this.inner.getRange(key, start, endExclusive)
   }
 
   head(key: string): Promise<ObjectMeta | null> {
-    return this.#inner.head(key)
+    return this.inner.head(key)
   }
 
   putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
-    return this.#write(key, body, () => this.#inner.putIfAbsent(key, body, signal), signal)
+    return this.#write(key, body, () => this.inner.putIfAbsent(key, body, signal), signal)
   }
 
   put(key: string, body: readonly Uint8Array[]): Promise<void> {
-    return this.#write(key, body, () => this.#inner.put(key, body))
+    return this.#write(key, body, () => this.inner.put(key, body))
   }
 
   async multipart(key: string, step: MultipartStep): Promise<string> {
-    if (step.kind !== 'part') return await multipart(this.#inner, key, step)
+    if (step.kind !== 'part') return await multipart(this.inner, key, step)
     let tag = ''
-    await this.#write(key, step.body, async () => void (tag = await multipart(this.#inner, key, step)))
+    await this.#write(key, step.body, async () => void (tag = await multipart(this.inner, key, step)))
     return tag
   }
 
   list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {
-    return this.#inner.list(prefix, options)
+    return this.inner.list(prefix, options)
   }
 
   delete(keys: readonly string[]): Promise<void> {
-    return this.#inner.delete(keys)
-  }
-
-  async deletionRules(folders: readonly string[]): Promise<readonly DeletionRules[]> {
-    return (await this.#inner.deletionRules?.(folders)) ?? []
-  }
-
-  close(): Promise<void> {
-    return this.#inner.close()
+    return this.inner.delete(keys)
   }
 
   async #write<T extends PutOutcome | void>(

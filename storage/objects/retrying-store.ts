@@ -4,11 +4,11 @@
 import type { Env } from '../env.ts'
 import { retry } from '../tasks/retry.ts'
 import type { RetryOptions } from '../tasks/retry.ts'
-import type { DeletionRules } from './deletion-rules.ts'
 import { RepeatedReadError } from './http/patient-reads.ts'
 import { multipart } from './multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
 import { StoreError } from './object-store.ts'
+import { StoreWrapper } from './store-wrapper.ts'
 
 const usualRetries: RetryOptions = { attempts: 4, delayMaxMs: 2000 }
 /**
@@ -23,20 +23,12 @@ const THROTTLED_CHANGES_MORE = 4
  */
 export const startRetries: RetryOptions = { ...usualRetries, attempts: 7, withinMs: 15_000 }
 
-export class RetryingStore implements ObjectStore {
-  readonly description: string
-  readonly url: string
-  readonly endpoint: string | null
-  /** The same store without retries. */
-  readonly inner: ObjectStore
+export class RetryingStore extends StoreWrapper implements ObjectStore {
   readonly #env: Pick<Env, 'clock' | 'random'>
   readonly #options: RetryOptions
 
   constructor(inner: ObjectStore, env: Pick<Env, 'clock' | 'random'>, options: RetryOptions = {}) {
-    this.description = inner.description
-    this.url = inner.url
-    this.endpoint = inner.endpoint
-    this.inner = inner
+    super(inner)
     this.#env = env
     this.#options = { ...usualRetries, ...options }
   }
@@ -76,14 +68,6 @@ export class RetryingStore implements ObjectStore {
 
   async delete(keys: readonly string[]): Promise<void> {
     return this.#retryChange(() => this.inner.delete(keys))
-  }
-
-  async deletionRules(folders: readonly string[]): Promise<readonly DeletionRules[]> {
-    return (await this.inner.deletionRules?.(folders)) ?? []
-  }
-
-  async close(): Promise<void> {
-    await this.inner.close()
   }
 
   #retry<T>(operation: () => Promise<T>): Promise<T> {

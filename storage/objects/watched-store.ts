@@ -3,10 +3,10 @@
  * "absent", "exists" and "full" included. Other errors, unknown outcomes and pending requests do not.
  */
 import type { Clock } from '../env.ts'
-import type { DeletionRules } from './deletion-rules.ts'
 import { multipart } from './multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
 import { StoreError, isFull } from './object-store.ts'
+import { StoreWrapper } from './store-wrapper.ts'
 
 /** Writes are refused although the store answers: it is full, or read-only, or does not permit them. */
 export interface Refusal {
@@ -19,22 +19,15 @@ export function isRefusal(error: unknown): error is StoreError {
   return error instanceof StoreError && (error.kind === 'full' || error.kind === 'denied')
 }
 
-export class WatchedStore implements ObjectStore {
-  readonly description: string
-  readonly url: string
-  readonly endpoint: string | null
-  readonly #inner: ObjectStore
+export class WatchedStore extends StoreWrapper implements ObjectStore {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #partSilentMs: () => number
   #answers: Answers
 
   /** `partSilentMs` returns for how long some part of the store has not answered, which answers from the other parts would hide. */
   constructor(inner: ObjectStore, clock: Pick<Clock, 'monotonic'>, partSilentMs = (): number => 0) {
+    super(inner)
     this.#partSilentMs = partSilentMs
-    this.description = inner.description
-    this.url = inner.url
-    this.endpoint = inner.endpoint
-    this.#inner = inner
     this.#clock = clock
     this.#answers = new Answers(clock)
   }
@@ -57,21 +50,21 @@ export class WatchedStore implements ObjectStore {
   }
 
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
-    return this.#answers.watch(this.#inner.get(key, bytesMax))
+    return this.#answers.watch(this.inner.get(key, bytesMax))
   }
 
   async getRange(key: string, start: number, endExclusive: number): Promise<Uint8Array | null> {
-    return this.#answers.watch(this.#inner.getRange(key, start, endExclusive))
+    return this.#answers.watch(this.inner.getRange(key, start, endExclusive))
   }
 
   async head(key: string): Promise<ObjectMeta | null> {
-    return this.#answers.watch(this.#inner.head(key))
+    return this.#answers.watch(this.inner.head(key))
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
     return this.#answers.watchWrite(
       this.#answers.watch(
-        this.#inner.putIfAbsent(key, body, signal),
+        this.inner.putIfAbsent(key, body, signal),
         outcome => outcome.kind !== 'unknown' || isFull(outcome.cause),
         signal,
       ),
@@ -79,27 +72,19 @@ export class WatchedStore implements ObjectStore {
   }
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
-    return this.#answers.watchWrite(this.#answers.watch(this.#inner.put(key, body)))
+    return this.#answers.watchWrite(this.#answers.watch(this.inner.put(key, body)))
   }
 
   async multipart(key: string, step: MultipartStep): Promise<string> {
-    return this.#answers.watch(multipart(this.#inner, key, step))
+    return this.#answers.watch(multipart(this.inner, key, step))
   }
 
   async list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {
-    return this.#answers.watch(this.#inner.list(prefix, options))
+    return this.#answers.watch(this.inner.list(prefix, options))
   }
 
   async delete(keys: readonly string[]): Promise<void> {
-    return this.#answers.watch(this.#inner.delete(keys))
-  }
-
-  async deletionRules(folders: readonly string[]): Promise<readonly DeletionRules[]> {
-    return (await this.#inner.deletionRules?.(folders)) ?? []
-  }
-
-  async close(): Promise<void> {
-    await this.#inner.close()
+    return this.#answers.watch(this.inner.delete(keys))
   }
 }
 
