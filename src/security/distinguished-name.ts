@@ -3,6 +3,8 @@
  * because Node's text has other keywords and escapes, and lacks the encoding that Java prints for most attributes.
  */
 import type { X509Certificate } from 'node:crypto'
+import { elementsOf } from './der.ts'
+import type { Element } from './der.ts'
 
 /** Java writes all other attributes as their object identifier, with the value in hexadecimal. */
 const keywords: Readonly<Record<string, string>> = {
@@ -18,14 +20,6 @@ const keywords: Readonly<Record<string, string>> = {
 }
 
 const tags = { utf8: 0x0c, printable: 0x13, teletex: 0x14, ia5: 0x16, general: 0x1b, bmp: 0x1e, version: 0xa0 } as const
-
-/** One value of DER. */
-interface Element {
-  readonly tag: number
-  readonly content: Buffer
-  /** With tag and length. */
-  readonly encoded: Buffer
-}
 
 /** The last attribute comes first. Returns null if the certificate is not in DER; OpenSSL also accepts indefinite lengths. */
 export function distinguishedName(certificate: Pick<X509Certificate, 'raw'>): string | null {
@@ -80,19 +74,4 @@ function identifierText(bytes: Buffer): string {
   const [both = 0n, ...rest] = numbers
   const first = both < 80n ? both / 40n : 2n
   return [first, both - 40n * first, ...rest].join('.')
-}
-
-/** Splits bytes into the values that follow each other. Throws RangeError. */
-function elementsOf(bytes: Buffer): readonly Element[] {
-  const elements: Element[] = []
-  for (let at = 0; at < bytes.length;) {
-    const first = bytes.readUInt8(at + 1)
-    const lengthBytes = first < 0x80 ? 0 : first - 0x80
-    const start = at + 2 + lengthBytes
-    const end = start + (first < 0x80 ? first : bytes.readUIntBE(at + 2, lengthBytes))
-    if (end > bytes.length) throw new RangeError('a value of DER is longer than the one around it')
-    elements.push({ tag: bytes[at]!, content: bytes.subarray(start, end), encoded: bytes.subarray(at, end) })
-    at = end
-  }
-  return elements
 }

@@ -12,6 +12,7 @@ import type { AnyApi } from '../../protocol/schema/api.ts'
 import { BudgetError } from '../../protocol/wire/protocol-error.ts'
 import { defaultBudgetBytes } from '../../protocol/wire/reader.ts'
 import type { Clock } from '../../storage/env.ts'
+import { bodyBytes } from '../../storage/objects/keys.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { TimeSlice, yieldThenRun } from '../../storage/tasks/time-slices.ts'
 import { RequestLimitError } from './handler.ts'
@@ -336,7 +337,7 @@ export class Dispatcher {
 
   /** Sends a response. The quota pause depends on its size, so a throttled response is encoded a second time, with `throttleTimeMs` set. */
   #send(call: Call, response: object, errorCode: number, chunks: readonly Uint8Array[]): void {
-    const bytes = byteLength(chunks)
+    const bytes = bodyBytes(chunks)
     const throttleTimeMs = call.isCharged ? 0 : this.#throttle(call, bytes, response)
     call.isCharged = true
     if (throttleTimeMs > 0) return this.#encode(call, { ...response, throttleTimeMs }, errorCode)
@@ -393,7 +394,7 @@ export class Dispatcher {
     } catch (error) {
       this.#complain(exchange, 'error', `${exchange.apiName} onError`, { err: error }, 'the error answer failed as well')
     }
-    this.#observe(call, errorCode, chunks === null ? 0 : byteLength(chunks))
+    this.#observe(call, errorCode, chunks === null ? 0 : bodyBytes(chunks))
     if (chunks === null) exchange.abandon(reason)
     else exchange.finish(chunks)
   }
@@ -404,7 +405,7 @@ export class Dispatcher {
     const [minVersion, maxVersion] = entry.handler.versions
     const apiKeys = [{ apiKey: apiVersionsKey, minVersion, maxVersion }]
     const chunks = encodeResponseFrame(ApiVersions, 0, correlationId, { errorCode: KafkaError.UNSUPPORTED_VERSION, apiKeys })
-    this.#observe(call, KafkaError.UNSUPPORTED_VERSION, byteLength(chunks))
+    this.#observe(call, KafkaError.UNSUPPORTED_VERSION, bodyBytes(chunks))
     exchange.finish(chunks)
   }
 
@@ -455,12 +456,6 @@ interface Call {
 
 function encode(api: AnyApi, version: number, correlationId: number, response: object): Uint8Array[] {
   return encodeResponseFrame(api, version, correlationId, response as never)
-}
-
-function byteLength(chunks: readonly Uint8Array[]): number {
-  let bytes = 0
-  for (const chunk of chunks) bytes += chunk.length
-  return bytes
 }
 
 function isPromise(value: unknown): value is Promise<unknown> {

@@ -5,6 +5,7 @@
  */
 import { encodeSnapshot } from '../journal/state.ts'
 import { readBatches } from '../lane/read-batches.ts'
+import { bodyBytes } from '../objects/keys.ts'
 import { putAnySize } from '../objects/multipart.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { encodeCheckpoint, encodePartition } from '../recovery/checkpoint-codec.ts'
@@ -12,7 +13,7 @@ import { FIRST, UNKNOWN } from './chain.ts'
 import type { Cut } from './cut.ts'
 import { StaleCutError } from './errors.ts'
 import type { TailBatch } from './lanes.ts'
-import { checksumOf, eachObject, readObject, sizeOf } from './objects.ts'
+import { checksumOf, eachObject, readObject } from './objects.ts'
 import type { OnProgress } from './objects.ts'
 import type { SourceObject } from './tables.ts'
 import { checkpointsOf } from './tails.ts'
@@ -146,7 +147,7 @@ export class Copier {
     const isDataFile = body === undefined && stamp === 0
     const bytes = isDataFile && expected === 0 ? (earlier?.bytes ?? 0) : expected
     const parts = body === undefined ? await readObject(this.#store, key, bytes) : [body]
-    const crc = parts !== null && sizeOf(parts) === bytes ? checksumOf(parts) : null
+    const crc = parts !== null && bodyBytes(parts) === bytes ? checksumOf(parts) : null
     const isWhole = async (copy: Copy): Promise<boolean> => (await this.#target.read(copy).catch(unlessDamaged)) !== null
     // The file differs from its intact earlier copy. A data file never changes, so the store is at fault.
     if (isDataFile && earlier?.bytes === bytes && earlier.crc !== crc && (await isWhole(earlier))) {
@@ -173,7 +174,7 @@ export class Copier {
   }
 
   async #write(at: string, parts: readonly Uint8Array[]): Promise<Copy> {
-    this.copiedBytes += sizeOf(parts)
+    this.copiedBytes += bodyBytes(parts)
     this.#fresh.add(at)
     return await this.#target.write(at, parts)
   }

@@ -59,10 +59,6 @@ export async function readObject(store: ObjectStore, key: string, bytes: number)
   return parts
 }
 
-export function sizeOf(parts: readonly Uint8Array[]): number {
-  return parts.reduce((sum, part) => sum + part.length, 0)
-}
-
 export function checksumOf(parts: readonly Uint8Array[]): number {
   return parts.reduce((sum, part) => crc32c(part, sum), 0)
 }

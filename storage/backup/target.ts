@@ -8,6 +8,7 @@
  */
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { provingAbsence } from '../objects/absence.ts'
+import { bodyBytes } from '../objects/keys.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { Env } from '../env.ts'
 import { removeTemps } from '../objects/directory-store.ts'
@@ -16,7 +17,7 @@ import { UNKNOWN, byAge, chainEntryOf, chainKey, chainPrefix, sweepByChain, swee
 import type { ChainEntry, KeysOf } from './chain.ts'
 import type { Cut } from './cut.ts'
 import { BackupError } from './errors.ts'
-import { checksumOf, eachObject, listAll, readObject, sizeOf, sizesOf } from './objects.ts'
+import { checksumOf, eachObject, listAll, readObject, sizesOf } from './objects.ts'
 import type { OnProgress } from './objects.ts'
 import { isInFuture } from '../tasks/in-future.ts'
 
@@ -224,7 +225,7 @@ export class BackupTarget {
 
   async write(at: string, parts: readonly Uint8Array[]): Promise<Copy> {
     await this.store.put(at, parts)
-    return { at, bytes: sizeOf(parts), crc: checksumOf(parts) }
+    return { at, bytes: bodyBytes(parts), crc: checksumOf(parts) }
   }
 
   /**
@@ -436,7 +437,7 @@ const manifestKey = (id: string): string => `${MANIFESTS}${id}.json`
 
 function problemOf(parts: readonly Uint8Array[] | null, { bytes, crc }: Copy): string | null {
   if (parts === null) return 'is missing'
-  if (sizeOf(parts) !== bytes) return `does not have ${bytes} bytes`
+  if (bodyBytes(parts) !== bytes) return `does not have ${bytes} bytes`
   return checksumOf(parts) === crc ? null : 'has another checksum'
 }
 

@@ -3,6 +3,7 @@
  * verified, since the files are the operator's own.
  */
 import { X509Certificate, createDecipheriv, createHash, createPrivateKey, pbkdf2Sync } from 'node:crypto'
+import { elementsOf } from '../../security/der.ts'
 
 export interface JksStore {
   /** The trusted certificates in PEM. As in Java, they include the certificates of the store's private keys. */
@@ -58,7 +59,7 @@ export function readJks(file: Buffer): JksStore {
 
 /** Decrypts a JKS private key to PEM. The data is a salt, the key XORed with a chain of SHA-1 digests, and a digest of the key. */
 function unsealed(sealed: Buffer, password: string): string {
-  const data = partsOf(partsOf(sealed)[0]!.content)[1]!.content
+  const data = elementsOf(elementsOf(sealed)[0]!.content)[1]!.content
   const secret = Buffer.from(password, 'utf16le').swap16()
   const sha1 = (bytes: Buffer): Buffer => createHash('sha1').update(secret).update(bytes).digest()
   const key = Buffer.from(data.subarray(SHA1_BYTES, -SHA1_BYTES))
@@ -74,9 +75,9 @@ function unsealed(sealed: Buffer, password: string): string {
 /** The certificates of a PKCS #12 file, in PEM. Throws if it is damaged, or if the password is wrong. */
 export function pkcs12Certificates(file: Buffer, password: string): string[] {
   if (file[0] !== SEQUENCE) throw new Error('it is not PEM, JKS or PKCS12')
-  return partsOf(at(file, 0, 1, 1, 0, 0)).flatMap(({ content: info }) => {
+  return elementsOf(at(file, 0, 1, 1, 0, 0)).flatMap(({ content: info }) => {
     const bags = hex(at(info, 0)) === oids.data ? at(info, 1, 0) : decrypted(at(info, 1, 0, 1), password)
-    return partsOf(at(bags, 0))
+    return elementsOf(at(bags, 0))
       .filter(({ content: bag }) => hex(at(bag, 0)) === oids.certBag)
       .map(({ content: bag }) => new X509Certificate(at(bag, 1, 0, 1, 0)).toString())
   })
@@ -86,7 +87,7 @@ export function pkcs12Certificates(file: Buffer, password: string): string[] {
 function decrypted(info: Buffer, password: string): Buffer {
   if (hex(at(info, 1, 0)) !== oids.pbes2) throw new Error(OLD_CIPHER)
   const [derivation, scheme] = [at(info, 1, 1, 0, 1), at(info, 1, 1, 1)]
-  const [salt, rounds, ...optional] = partsOf(derivation)
+  const [salt, rounds, ...optional] = elementsOf(derivation)
   const prf = optional.find(({ tag }) => tag === SEQUENCE)
   const hash = (prf && hashes[hex(at(prf.content, 0))]) ?? 'sha1'
   const bits = ciphers[hex(at(scheme, 0))]
@@ -102,21 +103,7 @@ function decrypted(info: Buffer, password: string): Buffer {
 
 /** The content of the element that the path leads to, in a series of DER elements. */
 function at(bytes: Buffer, ...path: readonly number[]): Buffer {
-  return path.reduce((outer, index) => partsOf(outer)[index]?.content ?? damaged(), bytes)
-}
-
-function partsOf(bytes: Buffer): { readonly tag: number; readonly content: Buffer }[] {
-  const parts = []
-  for (let next = 0; next < bytes.length;) {
-    const first = bytes.readUInt8(next + 1)
-    const lengthBytes = first < 0x80 ? 0 : first - 0x80
-    const start = next + 2 + lengthBytes
-    const end = start + (first < 0x80 ? first : bytes.readUIntBE(next + 2, lengthBytes))
-    if (end > bytes.length) damaged()
-    parts.push({ tag: bytes[next]!, content: bytes.subarray(start, end) })
-    next = end
-  }
-  return parts
+  return path.reduce((outer, index) => elementsOf(outer)[index]?.content ?? damaged(), bytes)
 }
 
 function damaged(): never {
