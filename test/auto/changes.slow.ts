@@ -45,5 +45,4 @@ async function play(t: TestContext, seed: string, runs: string): Promise<void> {
 
 test(`${Number(runs) * histories} histories of schemas, from seed ${seed}`, { skip: noDeltaReaders }, t => play(t, seed, runs))
 
-const todo = 'a readable record fails once a union of bytes has become one of a string and an array'
-test('the histories of seed 10', { skip: noDeltaReaders, todo }, t => play(t, '10', '1'))
+test('seed 10, in which a union becomes a plain type and then a wider union', { skip: noDeltaReaders }, t => play(t, '10', '1'))

@@ -255,6 +255,8 @@ class AvroChanges(Changes, Avro):
             own = dict(type)
             type.clear()
             type.update(self.named({"kind": "union", "branches": [own]}))
+            # For a query that has known the earlier union of this type, the new one is its next version.
+            type["id"] = own.pop("union_id", type["id"])
         if branch is not None:
             type["branches"].insert(self.random.randint("default" in field, len(type["branches"])), branch)
         return True
@@ -276,7 +278,7 @@ class AvroChanges(Changes, Avro):
 
     def change_union_to_type(self, type, _):
         if len(type.get("branches", [])) == 1:
-            own = type["branches"][0]
+            own = {**type["branches"][0], "union_id": type["id"]}
             type.clear()
             type.update(own)
             return True
