@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../support/env.ts'
 import { jobInProcess } from '../sql/in-process.ts'
-import { compiled, message } from './in-process.ts'
+import { compiled, message, register } from './in-process.ts'
 import { seedRange } from '../support/seeds.ts'
 
 const scalars = [
@@ -152,7 +152,30 @@ test('fields that a query passes on', async t => {
     )
     assert.deepEqual([rows[0].value, rows[0].timestamp], ['{"value":2.5,"sent":1000}', 7])
     assert.deepEqual((await run("SELECT decode(t.value) ->> 'id' AS id, decode(key) AS k FROM t", sample)).values, ['{"id":"1","k":"k"}'])
-    assert.deepEqual((await run('SELECT * FROM t WHERE timestamp IS NOT NULL', [{ id: 1 }], sample)).notes.hidden, ['timestamp'])
+  })
+
+  await t.test('a later field with the name of a part of the record fails a query that may mean it', async () => {
+    const failed = async (sql: string, known: unknown[], ...later: unknown[]) => (await run(sql, known, later)).failed
+    const [known, timed] = [[{ id: 1 }], [{ id: 2 }, { id: 3, Timestamp: 7 }, { id: 4, timestamp: null }, { inner: { timestamp: 7 } }]]
+    for (const where of ['timestamp IS NOT NULL', 'timestamp IS NULL'])
+      assert.deepEqual(await failed(`SELECT * FROM t WHERE ${where}`, known, ...timed), ['1 name timestamp'])
+    for (const sql of ['SELECT * FROM t AS record WHERE record.timestamp IS NOT NULL', 'SELECT id, id AS timestamp FROM t'])
+      assert.deepEqual(await failed(sql, known, ...timed.slice(0, 2)), [], sql)
+    const keyed = message({ id: 2, key: 'field' }, 'k')
+    assert.deepEqual(await failed('SELECT key, id FROM t', known, keyed), [])
+    assert.deepEqual(await failed('SELECT key, id::INT AS id FROM t', [], keyed), ['0 name key'])
+    assert.deepEqual(await failed('SELECT key, md5(key) AS k FROM t', known, keyed), ['0 name key'])
+
+    const avro = (...names: string[]) => {
+      const schema = { type: 'record', name: 'Reading', fields: names.map(name => ({ name, type: 'int' })) }
+      return Buffer.concat([register('AVRO', JSON.stringify(schema)), Buffer.alloc(names.length, 2)])
+    }
+    const [first, second] = [avro('id'), avro('id', 'offset')]
+    assert.deepEqual(await failed('SELECT * FROM t WHERE "offset" < 0', [first], first, second), ['1 name offset'])
+
+    const { upgrade } = await compiled(job, 'SELECT * FROM t WHERE timestamp IS NULL', { t: known })
+    assert.deepEqual((await upgrade()).sources[0].bare, ['timestamp'])
+    assert.equal((await upgrade({ compiler: undefined, rules: undefined })).sources[0].bare, undefined)
   })
 
   await t.test('a cast declares a field, and a tombstone of a filter has no header of its record', async () => {

@@ -103,17 +103,14 @@ export interface Notes {
   readonly fields: readonly string[]
   /** The records in which one of `fields` was seen first. */
   readonly examples: readonly (readonly [partition: number, offset: number])[]
-  /** Names that the query uses without a qualifier for parts of the Kafka record, and that also occur as fields of messages. */
-  readonly hidden: readonly string[]
 }
 
-export const noNotes: Notes = { leftOut: 0, fields: [], examples: [], hidden: [] }
+export const noNotes: Notes = { leftOut: 0, fields: [], examples: [] }
 export const NOTED_FIELDS_MAX = 20
 
 /** The result has no examples. */
 export function joinedNotes(a: Notes, b: Notes): Notes {
-  const joined = (part: 'fields' | 'hidden'): string[] => [...new Set([...a[part], ...b[part]])].slice(0, NOTED_FIELDS_MAX)
-  return { leftOut: a.leftOut + b.leftOut, fields: joined('fields'), examples: [], hidden: joined('hidden') }
+  return { leftOut: a.leftOut + b.leftOut, fields: [...new Set([...a.fields, ...b.fields])].slice(0, NOTED_FIELDS_MAX), examples: [] }
 }
 
 /** A value in the JSON of a row, with the type hint that makes the table read it as the query's type. */

@@ -15,13 +15,14 @@ export function errorsTopicOf(topic: string): string {
  * - `unreadable`: the value is no JSON object and no value of its schema
  * - `schema`: the registry lacks its schema
  * - `type`: a field that the query names does not fit its type
+ * - `name`: the message has a field with the name by which the query reads a part of the record
  * - `expression`: the query has raised an error
  * - `json`: the row has NaN or an infinity
  * - `size`: a row, or all rows of the record, are too large
  * - `key`: a row for a compacted topic has no key, or shares it with another row of its record
  * - `timestamp`: the derived topic does not accept the timestamp of a row
  */
-export type FailureKind = 'unreadable' | 'schema' | 'type' | 'expression' | 'json' | 'size' | 'key' | 'timestamp'
+export type FailureKind = 'unreadable' | 'schema' | 'type' | 'name' | 'expression' | 'json' | 'size' | 'key' | 'timestamp'
 
 /** The value of a record in `<topic>.errors`. It contains none of the content of the failed record. */
 export interface ErrorEntry {
@@ -31,6 +32,6 @@ export interface ErrorEntry {
   readonly sourcePartition: number
   readonly sourceOffset: number
   readonly kind: FailureKind
-  /** For the kind `type`: the name of the field as the query knows it. */
+  /** For the kinds `type` and `name`: the name of the field as the query knows it. */
   readonly field?: string
 }

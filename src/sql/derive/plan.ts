@@ -84,11 +84,8 @@ export interface SourceShape {
   readonly wholes?: readonly (FieldPath & { readonly members: Members })[] | undefined
   /** The fields in the column `textsName`. The lists of all sources have the same length, with null for a text that only others have. */
   readonly texts?: readonly (FieldText | null)[]
-  /**
-   * Names of parts of the record, such as `key`, that the query uses without a qualifier. The query would be refused as ambiguous if
-   * messages had a field of such a name.
-   */
-  readonly bare?: readonly string[]
+  /** The parts of the record, such as `timestamp`, that the query reads without a qualifier. A message with such a field fails its record. */
+  readonly bare?: readonly string[] | undefined
   /** The fixed columns, which every topic has, that the query names. */
   readonly own: readonly string[]
   /** The typed columns with times that the query passes on unchanged. The statement reads them from `exactName`. */

@@ -70,7 +70,7 @@ export class SourceSchemas {
 
   /** Call this before each step. Rejects if the registry does not answer. */
   async begin(): Promise<void> {
-    if (this.#plan.fields.length === 0 && (this.#plan.copies ?? this.#plan.texts) === undefined) return
+    if (this.#plan.fields.length === 0 && (this.#plan.copies ?? this.#plan.texts ?? this.#plan.bare) === undefined) return
     for (const ref of this.#found.size > KEPT_MAX ? [...this.#found.keys()] : this.unknown) this.#found.delete(ref)
     this.#known ??= await this.#findKnown()
     if (this.#config.subject !== undefined) this.#latest = answered(await this.#layouts.latest(this.#config.subject))

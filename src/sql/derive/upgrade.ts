@@ -61,18 +61,21 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
       return 'its rows have recursive fields as Base64, and this release writes them as JSON'
   }
   const compiled = await job.derive('compile', { sql, sources, copiesParts: plan.rules === undefined }).catch(undefinedIfInvalid)
-  const kept = { ...plan, ...compilerMarks, ...(hasHadOtherKeys(derivation) && { hadOtherKeys: true as const }) }
+  // A query from before the rules goes on reading the record when messages get a field with the name of one of its parts.
+  const stored = plan.rules === undefined ? plan.sources.map(source => ({ ...source, bare: undefined })) : plan.sources
+  const kept = { ...plan, sources: stored, ...compilerMarks, ...(hasHadOtherKeys(derivation) && { hadOtherKeys: true as const }) }
   if (compiled !== undefined && isDeepStrictEqual(resultsOf(compiled), resultsOf(plan))) {
     const { findings, sources: shapes, ...parts } = compiled
     // Records go on without nanoseconds and the later members of objects, unless the query was set under the rules that fail them.
     const converted = plan.rules === undefined ? shapes.flatMap(({ wholes = [] }) => wholes.map(({ path }) => path.join('.'))) : []
     // The members that a star keeps were learned from records, and stay as they are.
-    const pinned = plan.sources.map(({ configs, schemaIds, surveyed, stars, copies, wholes }, at) => ({
+    const pinned = stored.map(({ configs, schemaIds, surveyed, stars, copies, wholes, bare }, at) => ({
       ...shapes[at]!,
       configs,
       schemaIds,
       surveyed,
       wholes,
+      bare,
       ...(stars && { stars }),
       ...(copies && { copies }),
     }))

@@ -38,7 +38,7 @@ const failure = z.object({
   source: z.string(),
   partition: z.int(),
   offset: z.int(),
-  kind: z.string().describe('Type of failure: unreadable, schema, type, expression, json, size, key or timestamp.'),
+  kind: z.string().describe('Type of failure: unreadable, schema, type, name, expression, json, size, key or timestamp.'),
   field: z.string().nullable(),
   detail: z.string().nullable().describe('Details from the source record, if it still exists and the caller may read it.'),
 })

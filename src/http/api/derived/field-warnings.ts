@@ -1,4 +1,4 @@
-/** Warns of the fields of sources that the query of a derived topic leaves out or hides. */
+/** Warns of the fields of sources that the query of a derived topic leaves out. */
 import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { NOTED_FIELDS_MAX, noNotes } from '../../../sql/derive/calls.ts'
@@ -32,7 +32,7 @@ export async function fieldWarnings(
   const [plan, again] = [planOf(topic.derivation!), `Set the query again with bayou derive alter ${topic.name}`]
   const warnings: string[] = []
   for (const [at, { id, name }] of topic.derivation!.sources.entries()) {
-    const [source, { leftOut, fields, hidden }] = [parts.broker.topics.byId(id), notes[id] ?? noNotes]
+    const [source, { leftOut, fields }] = [parts.broker.topics.byId(id), notes[id] ?? noNotes]
     const stored = positions[at]!.flatMap(one => presentNote(one.leftOut, plan.sources[at]!, topic, parts.broker) ?? [])
     const [records = 0, earlier = 0] = (['records', 'earlier'] as const).map(part => stored.reduce((sum, note) => sum + note[part], 0))
     const [shown, names] = [source?.name ?? name, new Set<string>()]
@@ -44,10 +44,6 @@ export async function fieldWarnings(
     if (records > 0) warnings.push(`A star has left out new fields in ${records} of the records of ${shown}${named}. ${again}`)
     if (earlier > 0)
       warnings.push(`The rows of ${earlier} of the records of ${shown} lack fields that the star of an earlier query has left out.`)
-    for (const part of hidden)
-      warnings.push(
-        `Messages of ${shown} now have a field ${part}, but in the query that is the Kafka record's. The field is value_${part}.`,
-      )
   }
   return warnings
 }

@@ -30,6 +30,7 @@ const PARTITIONS_MAX = 100
 const TEXT_BYTES_MAX = 10_000
 const details: Partial<Record<FailureKind, string>> = {
   type: 'The field has a value of another type than when the query was set, or a further member. To learn it, set the query again.',
+  name: 'The query reads a part of the record by the name of this field. With FROM topic AS record, record.NAME is the part, and value_NAME the field.',
   json: 'The row has NaN or an infinity, which JSON lacks.',
   size: 'Even compressed, a row is larger than max.message.bytes of the derived topic, or all rows of the record have more than 16 MiB.',
   key: 'The derived topic is compacted, and the row has no key, or several rows have the key of their record.',

@@ -12,8 +12,8 @@ import { aliasOf, argumentsOf, changedBy, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /**
- * Returns the names of record parts, such as `timestamp`, that the query uses bare: without `record.` or `value_`. Renames the result
- * columns `"record.key"` and so on to their usual names. Throws SqlError if a bare name is also a field of the messages.
+ * Returns the bare names of record parts, such as `timestamp` without `record.`, by which the query may mean a field that is yet to come.
+ * Renames the result columns `"record.key"` and so on to their usual names. Throws SqlError if a bare name is also a field of the messages.
  */
 export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): string[] {
   const nodes = [...nodesOf(query)]
@@ -21,9 +21,10 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
   // Each occurrence is checked separately: after a refusal, a user may correct one and overlook the next.
   const decoded = new Set(nodes.flatMap(node => (folded(node.function_name ?? '') === 'decode' ? argumentsOf(node) : [])))
   const isOtherTable = (name: string): boolean => folded(name) !== recordAlias && tables.has(folded(name))
-  const read = namesIn(nodes.filter(node => !decoded.has(node) || node.class !== 'COLUMN_REF')).map(([first, second]) =>
-    second !== undefined && isOtherTable(first!) ? second : first!,
-  )
+  const partsIn = (some: readonly Node[]): string[] =>
+    namesIn(some.filter(node => !decoded.has(node) || node.class !== 'COLUMN_REF'))
+      .map(([first, second]) => folded(second !== undefined && isOtherTable(first!) ? second : first!))
+      .filter(isOwnName)
   const stars = nodes.filter(node => node.class === 'STAR' && tables.has(folded(node.relation_name ?? [...tables][0] ?? '')))
   const items = nodes.flatMap(({ select_list: list = [] }) => list)
   const given = [
@@ -37,7 +38,7 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
         `For the field, write value_${name}. A star stands only for the fields of the message, and not for the ${name} of the Kafka record.`,
     ],
     [
-      read.map(folded).filter(isOwnName),
+      partsIn(nodes),
       name => `For the field, write value_${name}. For that of the record, write ${recordAlias}.${name} and FROM topic AS ${recordAlias}.`,
     ],
     [given.filter(isPart), name => `To write the field, say AS value_${name}. To set that of the record, say AS "${recordAlias}.${name}".`],
@@ -55,7 +56,10 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
     const [prefix, part = '', more] = folded(item.alias ?? '').split('.')
     if (prefix === recordAlias && isPart(part) && more === undefined) item.alias = part
   }
-  return [...new Set(bare.flatMap(([names]) => names.map(folded)))]
+  // If the fields of the sources are known, `SELECT key, headers` can only be meant to pass those of the record on.
+  const passing = items.filter(({ alias, column_names: path }) => alias === undefined && /^(key|headers)$/i.test(path?.at(-1) ?? ''))
+  const certain = new Set(uses.every(({ all }) => all.some(({ isDeclared }) => !isDeclared)) ? passing : [])
+  return [...new Set(partsIn(nodes.filter(node => !certain.has(node))))]
 }
 
 /**

@@ -30,10 +30,7 @@ const NULL = new KnownText(Buffer.from('null'))
 const SEPARATOR = separator.charCodeAt(0)
 
 export class FieldCopier {
-  /**
-   * Whether `print` makes the values. Otherwise documents are read only for `noteTaker`, which reports fields that a `*` leaves out, and
-   * message fields with the same name as a part of the record that the query uses.
-   */
+  /** Whether `print` makes the values. Otherwise documents are read only for `noteTaker`, which reports fields that a `*` leaves out. */
   readonly copies: boolean
   readonly noteTaker = new NoteTaker()
   readonly #message: FieldLocator
@@ -47,10 +44,10 @@ export class FieldCopier {
 
   /** `known` has the members of the schemas that the source had when the query was set. */
   constructor({ members, computed = [] }: Compiled, source: SourceShape, known: SchemaMembers) {
-    const { fields, named = fields, copies = [], stars = [], bare = [] } = source
+    const { fields, named = fields, copies = [], stars = [] } = source
     const unspelled = unspelledIn(named)
     const readerAt = (path: readonly string[]): FieldLocator => new FieldLocator(new Field(path.join('.'), unspelled), this.noteTaker)
-    this.#message = new FieldLocator(new Field('', unspelled), this.noteTaker, bare)
+    this.#message = new FieldLocator(new Field('', unspelled), this.noteTaker)
     this.#lists = new ListElements(this.#message, readerAt)
     const readerOf = ({ path, listDepth, lists = [] }: FieldPath): FieldLocator =>
       listDepth === undefined || lists.length > 0

@@ -4,7 +4,6 @@ import { braceOpen, comma, kind, kinds, skipSpace } from '../../../../../storage
 import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { NOTED_FIELDS_MAX } from '../../../derive/calls.ts'
 import type { Notes } from '../../../derive/calls.ts'
-import { folded } from '../../../sql-text.ts'
 import { MemberFinder } from './member-finder.ts'
 import type { Field } from './member-finder.ts'
 
@@ -14,14 +13,13 @@ const TAB = 0x09
 /** Collects the `Notes` of a step. */
 export class NoteTaker {
   readonly fields = new Set<string>()
-  readonly hidden = new Set<string>()
   /** Whether the current record yields rows. */
   hasRows = false
   #isCounted = false
   leftOut = 0
 
   get notes(): Omit<Notes, 'examples'> {
-    return { leftOut: this.leftOut, fields: [...this.fields], hidden: [...this.hidden] }
+    return { leftOut: this.leftOut, fields: [...this.fields] }
   }
 
   nextRecord(hasRows: boolean): void {
@@ -41,15 +39,13 @@ export class FieldLocator {
   /** Changes with each document. */
   document = 0
   readonly #notes: NoteTaker
-  readonly #bare: readonly string[]
   readonly #finder = new MemberFinder()
   readonly #fromDocument = new RangeCopier()
 
-  /** `root` is where the documents are in a message. `bare` is as in `SourceShape`. */
-  constructor(root: Field, notes: NoteTaker, bare: readonly string[] = []) {
+  /** `root` is where the documents are in a message. */
+  constructor(root: Field, notes: NoteTaker) {
     this.root = root
     this.#notes = notes
-    this.#bare = bare
   }
 
   /** The bytes that the document lies in. */
@@ -117,7 +113,6 @@ export class FieldLocator {
         field.end = to
       }
       if (named === undefined && parent.isStarred && !isEmpty(bytes, from, to)) this.#noteLeftOut(parent, finder.nameStart, finder.nameEnd)
-      if (named === undefined && parent === this.root) this.#noteHidden(finder.nameStart, finder.nameEnd)
     }
     return finder.objectEnd
   }
@@ -162,11 +157,6 @@ export class FieldLocator {
     this.#notes.countLeftOut()
     if (this.#notes.fields.size < NOTED_FIELDS_MAX)
       this.#notes.fields.add(`${path === '' ? '' : `${path}.`}${this.#finder.nameAt(start, end)}`.slice(0, NAME_LENGTH_MAX))
-  }
-
-  #noteHidden(start: number, end: number): void {
-    for (const name of this.#bare)
-      if (name.length === end - start - 2 && folded(this.#finder.nameAt(start, end)) === name) this.#notes.hidden.add(name)
   }
 }
 

@@ -9,7 +9,7 @@ import type { StepOptions } from '../../../derive/evaluator.ts'
 import { SqlError } from '../../../errors.ts'
 import { Documents } from './documents.ts'
 import { FieldCopier } from '../json/field-copier.ts'
-import { WholeObjects } from '../json/whole-objects.ts'
+import { NewMembers } from '../json/new-members.ts'
 import { RowBatches } from './row-batches.ts'
 import { StepMemory } from './step-memory.ts'
 import { StepRecords } from './step-records.ts'
@@ -48,12 +48,12 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
   const [wanted, { outcome }] = [await variants.run(), variants]
   if (wanted.length > 0) return { ...nothing, wanted }
   const copier = new FieldCopier(step.plan, shape, known)
-  const read =
-    (shape.copies ?? shape.stars ?? shape.bare) === undefined
-      ? null
-      : documents.readerOf(copier, shape.copies ?? [], row => shape.copies !== undefined && outcome.rows.counts[row]! > 0)
-  const objects = new WholeObjects(shape.wholes ?? [])
-  const check = shape.wholes && documents.readerOf(objects, [], row => outcome.rows.counts[row]! > 0)
+  const yields = (row: number): boolean => outcome.rows.counts[row]! > 0
+  const read = (shape.copies ?? shape.stars) && documents.readerOf(copier, shape.copies ?? [], row => !!shape.copies && yields(row))
+  // A condition on a part of the record may be why a record has no rows.
+  const isChecked = (row: number): boolean => shape.bare !== undefined || (shape.wholes !== undefined && yields(row))
+  const members = new NewMembers(shape)
+  const check = documents.readerOf(members, [], isChecked)
   const batches = new RowBatches(step, copier, memory, batch => writeFileSync(output, batch))
   const failures: Failure[] = []
   let result: StepResult = { ...nothing, failures }
@@ -61,19 +61,12 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
   let [done, inARow, namesNoted] = [0, step.failuresBefore, 0]
   records.forEach((record, row, partition) => {
     const isBeyond = row >= outcome.end || batches.bytes > OUTPUT_BYTES_MAX
-    const hasRows = !isBeyond && outcome.rows.counts[row]! > 0
     if (batches.deletes(record)) outcome.faults.delete(row)
-    if (check && hasRows && record.valueStart >= 0 && check(record, row, true) === undefined && objects.grown !== undefined)
-      outcome.faults.set(row, { kind: 'type', field: objects.grown })
-    // A record that yields no row is read only so that the copier can report its field names (`notes`). One such record per step is enough.
-    const isCopied = hasRows && shape.copies !== undefined
-    const isRead =
-      read !== null &&
-      !isBeyond &&
-      record.valueStart >= 0 &&
-      ((hasRows && shape.stars !== undefined) || isCopied || row === records.count - 1)
-    const unread = isRead ? read(record, row, hasRows) : undefined
-    if (unread !== undefined && isCopied) outcome.faults.set(row, unreadFault(unread, step.explains))
+    if (!isBeyond && record.valueStart >= 0) {
+      if (isChecked(row) && check(record, row, yields(row)) === undefined && members.fault) outcome.faults.set(row, members.fault)
+      const unread = read && yields(row) ? read(record, row, true) : undefined
+      if (unread !== undefined && shape.copies !== undefined) outcome.faults.set(row, unreadFault(unread, step.explains))
+    }
     const kind = isBeyond || outcome.faults.has(row) ? null : batches.add(record, partition, outcome.rows, row)
     const fault = isBeyond ? undefined : kind === null ? outcome.faults.get(row) : { kind }
     const failure = fault && { partition, offset: record.offset, ...fault }
