@@ -439,7 +439,7 @@ export class StorageEngine implements PartitionHost {
   }
 
   get typing(): TrialTyping {
-    return new TrialTyping(this.#services)
+    return new TrialTyping({ ...this.#services, parquet: this.#deps.workers })
   }
 
   get layouts(): ShardServices['layouts'] {

@@ -3,18 +3,19 @@
  */
 import type { Metadata } from '../delta/actions.ts'
 import { newTable } from '../delta/schema.ts'
-import { valueFieldsOf, withValueFields } from '../delta/value-columns.ts'
+import { valueFieldsOf, withSwappedFields, withValueFields } from '../delta/value-columns.ts'
 import type { Env } from '../env.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { ValuesConfig } from '../partition/types.ts'
+import { parsedSchemaKey, partsOf } from '../values/auto/marks.ts'
 import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
 import { GrowingColumns, encodeGrowing } from './growing-columns.ts'
 import { TopicSchemas } from './topic-schemas.ts'
-import type { Layouts } from './topic-schemas.ts'
+import type { FileLookups, Layouts } from './topic-schemas.ts'
 
 export interface TrialServices {
   readonly env: Pick<Env, 'clock'>
-  readonly parquet: Pick<ParquetCodec, 'encode'>
+  readonly parquet: Pick<ParquetCodec, 'encode' | 'planColumns'>
   readonly layouts: Layouts
 }
 
@@ -43,16 +44,31 @@ export class TrialTyping {
     return { metadata, values: file.values }
   }
 
+  /** Returns the metadata that a backfill for the newest schemas would leave. `marks` are those of the table's files. */
+  async backfilled({ topic, config, table }: Trial & { readonly table: Metadata }, marks: readonly string[]): Promise<Metadata> {
+    const lookups = await this.#lookupsFor(topic, config)
+    const used = marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? []).filter(({ part }) => part === 'value')
+    if (used.length === 0) return table
+    await lookups.find([...new Set(used.map(({ ref }) => ref))])
+    const options = { columns: valueFieldsOf(table), columnsMax: config.columnsMax, marks, schemas: lookups.schemas }
+    const { columns, dropped } = await this.#services.parquet.planColumns(options)
+    return withSwappedFields(table, columns, dropped)
+  }
+
   /** `attempt` encodes the same records each time. */
   async run<File extends { readonly values?: TypedValues }>(
     { topic, config, table }: Trial,
     attempt: (options: ValueOptions) => Promise<File>,
   ): Promise<{ readonly file: File & { readonly values: TypedValues }; readonly metadata: Metadata }> {
-    const { env, layouts } = this.#services
     const before = table ?? newTable
     const columns = new GrowingColumns(() => valueFieldsOf(before), 0)
-    const lookups = await new TopicSchemas(topic, layouts, () => env.clock.monotonic()).forFile(config)
+    const lookups = await this.#lookupsFor(topic, config)
     const file = await encodeGrowing({ config, columns, lookups }, attempt)
     return { file, metadata: withValueFields(before, columns.all) ?? before }
+  }
+
+  #lookupsFor(topic: string, config: ValuesConfig): Promise<FileLookups> {
+    const { env, layouts } = this.#services
+    return new TopicSchemas(topic, layouts, () => env.clock.monotonic()).forFile(config)
   }
 }

@@ -245,3 +245,18 @@ test('strict derived topics', async t => {
     await stopped(api, 'masked', /tries to hide the key/)
   })
 })
+
+test('a query gets the types of a version that the table of its source has not noticed', async t => {
+  const { brokers } = await clusterOf(t, 1, { flags: { '--table-flush-on-read': 'false', '--table-flush-interval-ms': '50' } })
+  const [api, registry] = [apiOf(brokers[0]!), new RestClient(urlOf(brokers[0]!))]
+  const register = (label: string) =>
+    registry.ok('POST /subjects/tags-value/versions', {
+      schemaType: 'PROTOBUF',
+      schema: `syntax = "proto2"; message M { ${label} string tag = 1; }`,
+    })
+  await create(api, 'tags', [framed((await register('optional')).id, Buffer.from('000a0161', 'hex'))])
+  await eventually('the flush', async () => (await api.call('GET /topics/:topic/table', { topic: 'tags' })).rows === 1)
+  await register('repeated')
+  const { records, failures } = await api.call('POST /derived-topic-trials', { sql: 'SELECT coalesce(tag, NULL) AS tag FROM tags' })
+  assert.deepEqual([records.map(({ value }) => value), failures], [['{"tag":["a"]}'], []])
+})

@@ -1,7 +1,6 @@
 /** Compiles the query of a derived topic with the caller's rights, using the current types of its sources' fields. */
 import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import { marksIn } from '../../../../storage/delta/typing.ts'
-import { typingProgress } from '../../../../storage/delta/typing-progress.ts'
 import { valueFieldsOf } from '../../../../storage/delta/value-columns.ts'
 import type { Derivation, DerivationSource } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
@@ -162,11 +161,10 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   const state = isAuto ? await (await tables.reader.open(topic, { flush: true, signal: context.signal })).readIfExists() : null
   const options = { recordsMax: SAMPLE_RECORDS, subject: config.subject, partitionsMax: Infinity }
   const sample = await sampleOf(topic.name, options, broker.schemas, context)
-  // Until its backfill has ended, a table has columns of an older schema than the one with which the query will read the records.
-  const progress = state && typingProgress(state, formatsOf(topic, broker.config).values)
-  const isOutdated = progress !== null && progress.files > 0 && sample.formats.some(format => format !== 'JSON')
-  const table = isOutdated ? null : (state?.metadata ?? null)
-  const tableLacks = [...marksIn(state?.files ?? [])].some(mark => WITHOUT_COLUMN.has(parsedLack(mark)?.reason))
+  const ofFiles = [...marksIn(state?.files ?? [])]
+  // The query reads the records with the newest schemas, which the table may not have noticed yet.
+  const table = state && (await typing.backfilled({ topic: topic.name, config, table: state.metadata }, ofFiles))
+  const tableLacks = ofFiles.some(mark => WITHOUT_COLUMN.has(parsedLack(mark)?.reason))
   const batch = sample.batch ?? examplesOf(topic, config.jsonHints)
   // Without records, use the newest registered schema. Records with a schema would get the columns of that version anyway.
   if (batch === null) {
@@ -187,7 +185,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   const refsIn = (marks: readonly string[]) =>
     marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? []).filter(({ part }) => part === 'value')
   // The table's columns also stem from the schemas of older records.
-  const [refs, marks] = [refsIn(values.marks), [...marksIn(state?.files ?? []), ...values.marks]]
+  const [refs, marks] = [refsIn(values.marks), [...ofFiles, ...values.marks]]
   const written = await Promise.all(refsIn(refs.length === 0 ? [] : marks).map(async ({ ref }) => (await layouts.byRef(ref)).id))
   const subjects = [`${topic.name}-value`, config.subject ?? []].flat()
   for (const { ref } of refs) {
