@@ -172,6 +172,8 @@ export interface Plan extends Compiled, Pick<RowShape, 'sqlTypes'> {
   readonly sources: readonly SourcePlan[]
   /** By source: the outline of its rows. Absent if the query sets `value`, or if only rows can tell the type of a field. */
   readonly outlines?: readonly Outline[]
+  /** The query reads a Protobuf field that declares a default. Absent without `rules`, because such a topic stops at the upgrade. */
+  readonly readsDefaults?: true
   /** An earlier query of the topic has set keys. */
   readonly hadOtherKeys?: true
   /** Without `rules`: a record that yields no row becomes a tombstone, also if the topic is not compacted. */
@@ -204,7 +206,12 @@ interface StoredPlan extends Plan {
 
 /** A plan of an earlier format that is stored again gets the current version, because it has lost the forms for earlier releases. */
 export function planText(plan: Plan): string {
-  return JSON.stringify({ ...plan, v: plan.rules?.hidesKeys ? planFormat : 4 })
+  return JSON.stringify({ ...plan, v: needsThisRelease(plan) ? planFormat : 4 })
+}
+
+/** Whether release 0.10.0 would show rejected keys, read NULL for a default, or drop nanoseconds or members where a record must fail. */
+function needsThisRelease({ rules, readsDefaults, cutsTimes, sources }: Plan): boolean {
+  return rules?.hidesKeys ?? readsDefaults ?? cutsTimes ?? sources.some(({ wholes }) => wholes !== undefined)
 }
 
 /** Parses the plan of a derivation. Its `v` is 1 only if release 0.4.0 has set the query. */

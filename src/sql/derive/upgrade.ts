@@ -88,7 +88,7 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
 }
 
 /** Whether a query reads a Protobuf field that declares a default, or a message that has one at any depth. */
-function readsDefaults({ fields, named = fields, texts = [] }: SourcePlan, schemas: readonly KnownSchema[]): boolean {
+export function readsDefaults({ fields, named = fields, texts = [] }: SourcePlan, schemas: readonly KnownSchema[]): boolean {
   const leaves = columnsOf(named).flatMap(column => (column.children.length === 0 ? [column.fields] : []))
   const paths = [...leaves, ...texts.flatMap(text => (text?.form === 'json' ? [text.path] : []))]
   return layoutsAmong(schemas).some(layout => {

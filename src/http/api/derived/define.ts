@@ -24,6 +24,7 @@ import { withNamedFields } from '../../../sql/derive/named-fields.ts'
 import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { schemasOf, valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
+import { readsDefaults } from '../../../sql/derive/upgrade.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { refuseFormerBranches } from '../../../sql/fields/former-unions.ts'
 import type { Job } from '../../../sql/job.ts'
@@ -97,7 +98,8 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
     surveyed: { maps, mixed, hasEnvelopes: hasEnvelopes(fields) },
   }))
   const sqlTypes = rowFieldsOf(compiled) === null ? commonSqlTypes(inputs.map(({ fields }) => fields)) : []
-  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), sources }
+  const ofDefaults = sources.some((source, at) => readsDefaults(source, schemas[at]!)) && { readsDefaults: true as const }
+  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), ...ofDefaults, sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
