@@ -300,7 +300,7 @@ class Upsert {
       if (to > (from ?? 0)) txns.push({ appId, from, to })
     }
     for (let partition = 0; partition < topic.partitions; partition++) advance(appIds.partition(partition), completeBelow(partition))
-    advance(appIds.ends, endsOf(source.state.txns, topic))
+    for (const appId of [appIds.ends, appIds.keyedEnds]) advance(appId, endsOf(source.state.txns, topic))
     if (this.#notes.length > 0 && stored.notes === notesKey(this.#location, this.#notes.at(-1)!)) advance(appIds.notes, this.#notes.at(-1)!)
     const live = new Set(stored.files)
     const adds = stored.files.flatMap(({ path }) => this.#written.get(path) ?? [])

@@ -41,7 +41,7 @@ const MISREAD =
   'the current-state table was created before the topic contained database change events; delete its folder to build it from the topic'
 
 const SEVERAL_KEY_IDS =
-  'keys have had several schema ids, and a table that was begun before release 0.11.0 has a row for each; delete its folder to build it from the topic'
+  'keys have had several schema ids, and a release before 0.11.0 has made a row for each; delete its folder to build it from the topic'
 
 const NO_COLUMNS = 'some rows have NULL in the columns of their messages, because the format is bytes; bayou.value.format=auto fills them'
 

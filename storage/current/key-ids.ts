@@ -7,7 +7,7 @@ import { nameOf } from '../values/auto/readings.ts'
 import { refAt } from '../values/schema/schema-ids.ts'
 import { keyFormOf } from './source-schema.ts'
 import type { Layouts } from './source-schema.ts'
-import { fileFactsOf } from './table-format.ts'
+import { appIds, fileFactsOf } from './table-format.ts'
 import type { Facts, KeyIds } from './table-format.ts'
 
 export const KEY_IDS_MAX = 100
@@ -20,6 +20,12 @@ export function idOfKey(key: Uint8Array): number {
 
 export function hasAliases(ids: KeyIds = {}): boolean {
   return Object.entries(ids).some(([id, first]) => Number(id) !== first)
+}
+
+/** If release 0.10.0 made the last upsert, as after a rollback, a key may have a row for each id, as in a table that it has begun. */
+export function withKeyIdsInForce(facts: Facts, txns: ReadonlyMap<string, number>): Facts {
+  const isKept = facts.keyIds === undefined || txns.get(appIds.keyedEnds) === txns.get(appIds.ends)
+  return isKept ? facts : { ...facts, keyIds: undefined, comparedKeyIds: facts.keyIds }
 }
 
 /** Returns the form of a key in which it is compared. */

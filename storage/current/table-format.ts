@@ -20,6 +20,8 @@ export const appIds = {
   partition: (partition: number): string => `bayou/current/${partition}`,
   /** `endsOf` for the version of the topic's table that was upserted last. */
   ends: 'bayou/current/ends',
+  /** The same, but release 0.10.0 does not advance it. That release compares keys with their schema ids, whatever `Facts.keyIds` says. */
+  keyedEnds: 'bayou/current/keyed',
   /** The version of the topic's table that was upserted last. */
   source: 'bayou/current/source',
   /** Counts the commits, so that two leaders cannot both build on the same one. */
@@ -67,7 +69,7 @@ export interface Facts extends SourceFacts, SourceSchema {
   readonly editedAt?: number | undefined
   /** Checksums of the `Flaw.causes` that a user has declared to be false alarms. */
   readonly accepted?: readonly number[] | undefined
-  /** Absent if a release before 0.11.0 began the table, whose keys are then compared with their schema ids. */
+  /** Absent if a release before 0.11.0 has upserted into the table, whose keys are then compared with their schema ids. */
   readonly keyIds?: KeyIds | undefined
   /** The same for such a table, where it only shows that a key may have several rows. */
   readonly comparedKeyIds?: KeyIds | undefined

@@ -6,6 +6,8 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { output } from '../cli/support.ts'
+import { withId } from '../schemas/messages.ts'
+import { patiently } from '../support/broker.ts'
 import { DeltaReader, noDeltaReaders } from '../support/delta-reader.ts'
 import { lastRelease } from './releases.ts'
 import { PAYMENTS, auto, payment } from './scene.ts'
@@ -26,6 +28,22 @@ function sitesOf(t: TestContext) {
     sites.push(site)
     return site
   }
+}
+
+/** One key under two schema ids is one row for this release, and two rows for the last, which upserts in turn 2. */
+async function useKeyIds(site: Site, turn: number): Promise<void> {
+  const keyOf = async (doc: string): Promise<Buffer> => {
+    const schema = JSON.stringify({ type: 'record', name: 'Key', doc, fields: [{ name: 'id', type: 'int' }] })
+    return withId((await site.registry.ok('POST /subjects/users-key/versions', { schema })).id, Buffer.from([2]))
+  }
+  const [first, second] = [await keyOf('first'), await keyOf('second')]
+  if (turn === 1) await site.side.create('users', 1, { 'bayou.current.table': 'true' })
+  if (turn < 3) {
+    await site.side.send('users', ...(turn === 1 ? [first, second] : [second]).map(key => ({ ...payment('ann', turn), key })))
+    return await site.expectTable('current/users', 'SELECT count(*), max(amount) FROM {}', [[turn, turn]])
+  }
+  await assert.rejects(site.api.call('POST /sql', { sql: 'FROM current.users' }), /several schema ids/)
+  await patiently('the flaw', async () => (await site.api.call('GET /topics/:topic/table', { topic: 'users' })).currentFlaws.length > 0)
 }
 
 describe(`the features of ${lastRelease.name}`, { concurrency: true, skip: noDeltaReaders }, () => {
@@ -54,6 +72,7 @@ describe(`the features of ${lastRelease.name}`, { concurrency: true, skip: noDel
       // The last release would write a tombstone for each key that this filter rejects, so it must not run it.
       if (turn === 1) await site.derive('keyed', 'SELECT key, name, amount FROM payments WHERE amount > 5')
       if (age === 'new') assert.deepEqual(await site.derived('keyed'), values)
+      if (turn > 0) await useKeyIds(site, turn)
       assert.deepEqual(site.errors, [])
       await site.end('kill')
     }

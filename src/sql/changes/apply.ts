@@ -8,7 +8,7 @@ import type { BacklogStep, StepLimits } from '../../../storage/current/backlog.t
 import { isRouted } from '../../../storage/current/debezium/source-tables.ts'
 import { envelopesOf, listsOf } from '../../../storage/current/envelopes.ts'
 import { BORROWED } from '../../../storage/current/fold.ts'
-import { followKeyIds, hasAliases } from '../../../storage/current/key-ids.ts'
+import { followKeyIds, hasAliases, withKeyIdsInForce } from '../../../storage/current/key-ids.ts'
 import type { ChangeOptions } from '../../../storage/current/read-changes.ts'
 import { droppedColumnsOf, earlierNamesOf, followSchema } from '../../../storage/current/source-schema.ts'
 import type { Layouts } from '../../../storage/current/source-schema.ts'
@@ -83,7 +83,7 @@ export function storedOf({ location, metadata, files, txns }: TableState): Store
   const facts = factsOf(metadata)
   if (facts === null) throw new DeltaError('unsupported', `${location} has a table that Bayou did not make; move it away`)
   if (files.some(file => fileFactsOf(file) === null)) return null
-  return { facts, columns: fieldsOf(metadata), files: inKeyOrder(files), notes: notesKeyOf(location, txns) }
+  return { facts: withKeyIdsInForce(facts, txns), columns: fieldsOf(metadata), files: inKeyOrder(files), notes: notesKeyOf(location, txns) }
 }
 
 export function inKeyOrder(files: readonly TableFile[]): TableFile[] {
