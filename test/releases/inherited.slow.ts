@@ -4,6 +4,9 @@ import { execFile } from 'node:child_process'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { create } from '../derive/support.ts'
+import { withId } from '../schemas/messages.ts'
+import { RestClient } from '../schemas/support.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { lastRelease, programOf } from './releases.ts'
@@ -53,7 +56,7 @@ test(`a table that ${lastRelease.name} has typed keeps its columns without the s
   assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
 })
 
-test(`declarations and the console know the seven days of a topic that ${lastRelease.name} leads`, async t => {
+test(`a new broker knows the seven days and the absent defaults of a topic that ${lastRelease.name} leads`, async t => {
   const store = await freshStore()
   const brokers: TestBroker[] = []
   t.after(async () => {
@@ -61,7 +64,8 @@ test(`declarations and the console know the seven days of a topic that ${lastRel
     await removeStore(store)
   })
   const start = async (nodeId: number, options: { readonly program?: string } = {}) => {
-    brokers.push(await startTestBroker({ store, args: [`--node-id=${nodeId}`, '--auto-leader-rebalance-enable=false'], ...options }))
+    const args = [`--node-id=${nodeId}`, '--auto-leader-rebalance-enable=false', '--sql-timeout-ms=150000']
+    brokers.push(await startTestBroker({ store, args, ...options }))
     return httpClient({ url: brokers.at(-1)!.http })
   }
   const old = await start(0, { program: programOf(lastRelease) })
@@ -69,6 +73,10 @@ test(`declarations and the console know the seven days of a topic that ${lastRel
     await old.call('POST /topics', { name: topic, partitions: 1, configs })
     await old.call('POST /topics/:topic/records', { topic, records: [{ key: 'k', value: 'v' }] })
   }
+  const schema = 'syntax = "proto2"; message Trip { required int32 number = 1; optional int32 seats = 2 [default = 7]; }'
+  await new RestClient(brokers[0]!.http).ok('POST /subjects/trips-value/versions', { schemaType: 'PROTOBUF', schema })
+  await create(old, 'trips', [withId(1, Buffer.from([0, 8, 1]))], { 'bayou.value.format': 'auto' })
+  await old.call('POST /sql', { sql: 'FROM trips' })
   const fresh = await start(1)
   const apply = async (name: string, configs: object): Promise<string> =>
     JSON.stringify(await fresh.call('POST /declarations', { text: JSON.stringify({ topics: [{ name, configs }] }), dryRun: true }))
@@ -76,6 +84,8 @@ test(`declarations and the console know the seven days of a topic that ${lastRel
   assert.doesNotMatch(await apply('events', { 'retention.ms': String(30 * 86_400_000) }), /would delete records/)
   const [summary] = (await fresh.call('POST /topic-summaries', { topics: ['events'] })).topics
   assert.equal(summary!.retention!.ms, 7 * 86_400_000)
+  await assert.rejects(fresh.call('POST /sql', { sql: 'SELECT seats FROM trips' }), /reads a declared default \(\S+: 1 row\)/)
+  assert.deepEqual((await fresh.call('POST /sql', { sql: 'SELECT number FROM trips' })).rows, [[1]])
 })
 
 test(`a restored backup of ${lastRelease.name} keeps the retention that the settings of its cluster gave`, async t => {

@@ -33,7 +33,7 @@ import {
 } from './other-columns.ts'
 import { hasFirstValues, parsedValueLacks, withLastValues } from './repeated-fields.ts'
 import { suggestionsFor } from './rewordings.ts'
-import { changeLacks, changesOf, defaultLacks, groupsOf } from './schema-history.ts'
+import { changeLacks, changesOf, defaultLacks, groupsOf, mayLackDefaults } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { textOrderWarnings } from './text-order.ts'
 import { cureOf, joinedFindings, listText, rowsText, schemaKeysIn } from './topic-view.ts'
@@ -287,11 +287,15 @@ async function columnLacks(parts: FieldParts, view: TopicView, isOpen: (column: 
   const stale = hasTooManySchemas(view) ? view.filter : staleRowsOf(view)
   let changes: readonly SchemaChange[] = []
   await add('The schemas', async () => {
-    const groups = stale === null || view.values?.format === 'json' ? [] : await groupsOf(job, { ...view, filter: stale })
-    changes = await changesOf(job, view, groups, all, services.schemas)
+    const changesIn = async (filter: string | null): Promise<SchemaChange[]> => {
+      const groups = filter === null || view.values?.format === 'json' ? [] : await groupsOf(job, { ...view, filter })
+      return await changesOf(job, view, groups, all, services.schemas)
+    }
+    changes = await changesIn(stale)
+    const older = (await mayLackDefaults(job, view, services.layouts)) ? view.filter : stale
     return joinedFindings(
       changeLacks(view, changes, used),
-      await defaultLacks(job, { ...view, filter: stale ?? 'false' }, changes, used, all),
+      await defaultLacks(job, { ...view, filter: older ?? 'false' }, older === stale ? changes : await changesIn(older), used, all),
     )
   })
   await add('The columns', async () => {

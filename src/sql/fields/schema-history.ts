@@ -2,9 +2,11 @@
  * Finds what the schemas of a topic's rows say and its columns do not: a renamed field, a default that older rows lack, another unit, or
  * types of events that look alike. The templates of the rows name their schemas.
  */
+import { typingOf } from '../../../storage/delta/typing.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { lookUp } from '../../../storage/schemas/schema-lookup.ts'
 import type { ResolvedSchema, SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
+import { parsedSchemaKey } from '../../../storage/values/auto/marks.ts'
 import type { LayoutFormat } from '../../../storage/values/layout/layout.ts'
 import { idEnd, readIndexes, refAt } from '../../../storage/values/schema/schema-ids.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
@@ -15,8 +17,8 @@ import { pathText, placesIn, startsWith, twinsOf, valuesIn } from './columns.ts'
 import type { Column } from './columns.ts'
 import { idHeader } from './decoded-rows.ts'
 import type { SchemaChange, WrittenRows } from './schema-change.ts'
-import { cureOf, listText, rowsText } from './topic-view.ts'
-import type { Findings, TopicView } from './topic-view.ts'
+import { cureOf, listText, rowsText, schemaKeysIn } from './topic-view.ts'
+import type { FieldServices, Findings, TopicView } from './topic-view.ts'
 
 interface Group {
   readonly ref: SchemaRef | null
@@ -142,6 +144,13 @@ export function changeLacks(view: TopicView, changes: readonly SchemaChange[], u
   return { lacks, warnings }
 }
 
+/** Whether files that are not stale may lack declared defaults. They become stale only when a later release than 0.10.0 leads their table. */
+export async function mayLackDefaults(job: Job, { table, progress }: TopicView, layouts: FieldServices['layouts']): Promise<boolean> {
+  if (progress === null || typingOf(table.state!.metadata)?.rules !== undefined) return false
+  const found = await job.unlessEnded(Promise.all(schemaKeysIn(table.files).map(key => layouts.byRef(parsedSchemaKey(key)!.ref))))
+  return found.some(({ schema }) => typeof schema !== 'string' && schema.defaulted !== undefined)
+}
+
 /** Finds rows in which release 0.10.0 or an earlier one has left NULL for a default that their Protobuf schema declares. */
 export async function defaultLacks(
   job: Job,
@@ -162,7 +171,7 @@ export async function defaultLacks(
   const [counts] = (await job.select(`SELECT ${checks.map(({ count }) => count).join(', ')} FROM ${from}`, 1, 'covered')).rows as [number[]]
   const found = checks.flatMap(({ column }, at) => (counts[at] === 0 ? [] : `${pathText(column.names)}: ${rowsText(counts[at]!)}`))
   const text = `Rows of ${view.topic} from an earlier release have NULL where a consumer reads a declared default (${listText(found)}).`
-  return found.length === 0 ? {} : { lacks: [`${text} ${cureOf(view)}`] }
+  return found.length === 0 ? {} : { lacks: [`${text} ${cureOf(view) || 'They get it when all brokers are upgraded.'}`] }
 }
 
 function isPath(a: readonly string[], b: readonly string[]): boolean {
