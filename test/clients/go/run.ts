@@ -23,7 +23,7 @@ const wanted = clients.filter(client => named.includes(client))
 const flags = named.filter(name => !clients.includes(name))
 
 if (spawnSync('go', ['version']).status !== 0) {
-  console.log('Go is not on the PATH: the tests of sarama and franz-go need it, 1.26 or later (https://go.dev/dl).')
+  console.log('Go is not on the PATH: the tests of sarama and franz-go need it, 1.27 or later (https://go.dev/dl).')
   process.exitCode = process.env['CI'] === undefined ? 0 : 1
 } else {
   for (const client of wanted.length > 0 ? wanted : clients) {
