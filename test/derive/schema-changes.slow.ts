@@ -51,6 +51,13 @@ test('changes of the schema of a source', async t => {
     assert.deepEqual(lists, ['{"b":["B",null,"C"]}', '1 type payment'])
   })
 
+  await t.test('an object that is taken whole has the older members of an empty record, which was the branch of a union', async () => {
+    const [older, newer] = [[card, cash], record('Card', {})].map(type => orders(record('Payment', { by: type })))
+    const { run } = await compiled(job, 'SELECT coalesce(payment, NULL) AS p FROM t', { t: [newer(0), older(1, 0, 'a')] })
+    const { values, failed } = await run([newer(0), older(1, 0, 'a'), older(2, 1, 7)])
+    assert.deepEqual([values, failed], [['{"p":{"by":{}}}', '{"p":{"by":{"brand":"a"}}}'], ['2 type payment.by']])
+  })
+
   await t.test('a text that fails its record is no reason to reject it, but another text is', async () => {
     const [first, second] = [[card], [card, cash]].map(types =>
       avro(record('Order', { tag: record('Tag', { brand: 'string' }), payment: ['null', ...types] })),

@@ -201,7 +201,7 @@ async function shapesOf(bound: Bound, members: UsedMembers): Promise<SourceShape
       const rejects = await sqlOf(select)
       if (await binds(rejects)) filters.push({ rejects, paths })
     }
-    const wholes = members.wholes.map(path => ({ path, members: rewriter.uses[at]!.membersAt(path) }))
+    const wholes = members.wholes.map(path => ({ path, members: rewriter.uses[at]!.shownMembersAt(path) }))
     const isAll = JSON.stringify(named) === JSON.stringify(fields, (name, value: unknown) => (name === 'isPartial' ? undefined : value))
     shapes.push({
       ...shape,

@@ -27,6 +27,7 @@ export class SourceUse {
   readonly #columns: readonly Column[]
   readonly #exact = new Set<string>()
   #members: Members | undefined
+  #shownMembers: Members | undefined
   /** The columns that the query's `*` expressions over this source stand for; null if it has none. */
   inStars: string[] | null = null
   /** The paths of the objects that `keptAt` has kept whole. */
@@ -96,10 +97,12 @@ export class SourceUse {
 
   /** Returns the nested fields that the source's messages have had at a path, by the names that producers wrote. */
   membersAt(path: Path): Members {
-    return path.reduce(
-      (members, name) => members.find(([other]) => other === name)?.[1] ?? [],
-      (this.#members ??= membersOf([this.all], true)),
-    )
+    return membersBelow(path, (this.#members ??= membersOf([this.all], () => true, true)))
+  }
+
+  /** The same, but only those of the columns that expressions see. An extra column of a field may have other members. */
+  shownMembersAt(path: Path): Members {
+    return membersBelow(path, (this.#shownMembers ??= membersOf([this.all], field => this.#isShown(field), true)))
   }
 
   /** Returns what a star keeps of the field at a path: the members that have columns, and those that the newest messages have had. */
@@ -165,18 +168,25 @@ function isPathOf(path: readonly ValueField[], written: Path): boolean {
   return path.length === written.length && path.every((field, depth) => writtenName(field, depth === 0) === written[depth])
 }
 
+function membersBelow(path: Path, all: Members): Members {
+  return path.reduce((members, name) => members.find(([other]) => other === name)?.[1] ?? [], all)
+}
+
 /** Returns the nested members of a field whose columns have these types. */
-function membersOf(types: readonly ValueField['type'][], isTopLevel = false): Members {
+function membersOf(types: readonly ValueField['type'][], counts: (field: ValueField) => boolean, isTopLevel = false): Members {
   const entriesOf = (type: ValueField['type']): (readonly [string | null, ValueField['type']])[] => {
     if (typeof type === 'string') return []
-    if (groupKind(type) === 'struct') return type.map(field => [writtenName(field, isTopLevel), field.type])
+    if (groupKind(type) === 'struct') return type.filter(counts).map(field => [writtenName(field, isTopLevel), field.type])
     const inner = itemOf(type).type
     return groupKind(type) === 'list' ? entriesOf(inner) : [[null, inner]]
   }
   return Array.from(
     Map.groupBy(types.flatMap(entriesOf), ([name]) => name),
     ([name, all]) => {
-      const members = membersOf(all.map(([, type]) => type))
+      const members = membersOf(
+        all.map(([, type]) => type),
+        counts,
+      )
       return members.length === 0 ? [name] : [name, members]
     },
   )
