@@ -45,7 +45,8 @@ export function printResult(terminal: Terminal, { columns, rows }: SqlResult): b
   values.forEach((row, line) => {
     for (let at = 0; at < row.length; at++) piece += cellOf(row[at], line, at) + (at === row.length - 1 ? '\n' : GAP)
     if (piece.length < PIECE_LENGTH && line < rows.length) return
-    void terminal.write(piece)
+    // A piece may have to wait for the terminal. As a string it would keep all its parts alive.
+    void terminal.write(Buffer.from(piece))
     piece = ''
   })
   return widths.some((width, at) => width < needed[at]!)
