@@ -151,6 +151,8 @@ def files():
     paths = rides("rides.csv", "FORMAT csv", FLAT), rides("rides.json", "FORMAT json, ARRAY true"), rides("rides.parquet", "FORMAT parquet")
     for name, path in zip(("csv", "array", "parquet"), paths):
         figures[name] = filled(name, bayou("produce", name, path)) / filled(f"peer-{name}", duck_printing(f"FROM '{path}'", "json"), kcat(f"peer-{name}", "-P"))
+    packed = rides("rides.jsonl.gz", "FORMAT json, COMPRESSION gzip")
+    figures["gzip"] = filled("gzip", bayou("produce", "gzip", packed)) / filled("peer-gzip", ["gzip", "-dc", packed], kcat("peer-gzip", "-P"))
 
 
 def schemas():

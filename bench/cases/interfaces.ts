@@ -20,6 +20,7 @@ export const interfacesCase: Case = {
     column('csv', '`produce` of CSV, over DuckDB piped to kcat'),
     column('array', 'the same for a JSON array'),
     column('parquet', 'the same for Parquet'),
+    column('gzip', '`produce` of gzipped JSON Lines, over gzip piped to kcat'),
     column('encode', '`produce --encode`, over kafkajs with avsc'),
     column('decode', '`consume --decode`, over kafkajs with avsc'),
     column('consume', '`consume`, over kcat'),
