@@ -11,18 +11,7 @@ import type { Quantiles } from './stats.ts'
 const run = promisify(execFile)
 const sources = fileURLToPath(new URL('./load/', import.meta.url))
 
-export type LoadMode =
-  | 'create'
-  | 'latency'
-  | 'produce'
-  | 'blast'
-  | 'consume'
-  | 'scan'
-  | 'bursts'
-  | 'spread'
-  | 'transact'
-  | 'reader'
-  | 'times'
+export type LoadMode = 'create' | 'latency' | 'produce' | 'consume' | 'scan' | 'bursts' | 'spread' | 'transact' | 'reader' | 'times'
 
 /** Output of the program. Each mode sets the fields that it measures. */
 export interface LoadResult {
@@ -34,7 +23,6 @@ export interface LoadResult {
   readonly recordsPerSecond?: number
   readonly megabytesPerSecond?: number
   readonly latencyMs?: Quantiles
-  readonly samplesMs?: readonly number[]
   readonly commitMs?: Quantiles
   readonly windows?: readonly (Quantiles & { readonly fromSeconds: number })[]
   /** The longest time without an acknowledgement around a change of the leader, and the longest other one. */

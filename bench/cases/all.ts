@@ -1,5 +1,5 @@
 /** All cases, in the order in which they run. */
-import { apacheCases } from './apache.ts'
+import { apacheCase } from './apache.ts'
 import { bucketCases } from './bucket.ts'
 import { burstCases, manyPartitionsCases } from './bursts.ts'
 import type { Case } from './case.ts'
@@ -36,7 +36,7 @@ export const cases: readonly Case[] = [
   ...clusterCases,
   ...commitCases,
   ...securityCases,
-  ...apacheCases,
+  apacheCase,
 ]
 
 /**

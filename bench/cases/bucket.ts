@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { eventsFile } from '../json-documents.ts'
-import { parseProducerPerformance, runKafkaTool } from '../peers/kafka-tools.ts'
+import { runProducerPerformance } from '../peers/kafka-tools.ts'
 import { besideKafkajsConsumer, kafkajsSendRate } from '../peers/kafkajs-defaults.ts'
 import { kcatConsume, kcatProduce } from '../peers/kcat.ts'
 import { runToEnd } from '../peers/processes.ts'
@@ -84,11 +84,7 @@ const clients: Case = {
     const kafkajsSerial = await kafkajsSendRate(address, 'flood', 1, seconds)
     const kafkajsIdempotent = await kafkajsSendRate(address, 'flood', 10, seconds, { idempotent: true })
     const flags = { topic: 'flood', 'num-records': 1500 * seconds, 'record-size': 1000, throughput: -1, 'bootstrap-server': address }
-    const java = await runKafkaTool(
-      context.kafkaTools(),
-      'ProducerPerformance',
-      Object.entries(flags).flatMap(([name, value]) => [`--${name}`, String(value)]),
-    )
+    const java = await runProducerPerformance(context.kafkaTools(), flags)
     const startMs = performance.now()
     await kcatProduce(address, 'flood', file)
     const kcatSeconds = (performance.now() - startMs) / 1000
@@ -101,7 +97,7 @@ const clients: Case = {
       kafkajsSerial,
       kafkajsParallel,
       kafkajsIdempotent,
-      javaMegabytesPerSecond: parseProducerPerformance(java)['megabytesPerSecond']!,
+      javaMegabytesPerSecond: java['megabytesPerSecond']!,
       librdkafkaMegabytesPerSecond: (await stat(file)).size / MB / kcatSeconds,
     }
   },

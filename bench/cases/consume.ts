@@ -17,17 +17,9 @@ const readColumns: readonly [Column, ...Column[]] = [bandwidth, cpuPerGb, mainPe
 export const consumeCases: readonly Case[] = [
   hotCase(100),
   hotCase(1024, { stores: ['minio', 'dir'] }),
-  hotCase(1024, { codec: 'lz4', onRequest: true }),
-  hotCase(1024, { codec: 'zstd', onRequest: true }),
-  hotCase(100, { codec: 'lz4', onRequest: true }),
-  hotCase(100, { codec: 'zstd', onRequest: true }),
   hotCase(18, { onRequest: true }),
   hotCase(10_240, { onRequest: true }),
-  catchUpCase(100),
   catchUpCase(1024),
-  catchUpCase(100, { fromTables: true }),
-  catchUpCase(1024, { fromTables: true }),
-  catchUpCase(1024, { fromTables: true, partitions: 16 }),
   readBackCase(100),
   readBackCase(1024),
   readBackCase(100, 16),
@@ -66,16 +58,15 @@ export const consumeCases: readonly Case[] = [
 ]
 
 interface Hot {
-  readonly codec?: 'lz4' | 'zstd'
   readonly onRequest?: boolean
   readonly stores?: readonly StoreName[]
 }
 
-function hotCase(size: number, { codec, onRequest = false, stores = ['minio'] }: Hot = {}): Case {
+function hotCase(size: number, { onRequest = false, stores = ['minio'] }: Hot = {}): Case {
   return {
-    name: `consume-hot-${sizeKey(size)}${codec === undefined ? '' : `-${codec}`}`,
+    name: `consume-hot-${sizeKey(size)}`,
     theme: 'Consume',
-    about: `read from memory, ${sizeName(size)}${codec === undefined ? '' : `, ${codec}`}: a client that decodes, and one that looks at the headers of batches only`,
+    about: `read from memory, ${sizeName(size)}: a client that decodes, and one that looks at the headers of batches only`,
     onRequest,
     subjects: andOther(brokers),
     stores,
@@ -90,7 +81,7 @@ function hotCase(size: number, { codec, onRequest = false, stores = ['minio'] }:
       const target = await context.start()
       await load(context, target, 'create', { topic: 'hot' })
       const records = Math.floor(hotBytes / (size + 10))
-      await load(context, target, 'produce', { topic: 'hot', size, records, seconds: 60, warmup: 0, ...(codec !== undefined && { codec }) })
+      await load(context, target, 'produce', { topic: 'hot', size, records, seconds: 60, warmup: 0 })
       await flushed(target)
       await load(context, target, 'scan', { topic: 'hot' })
       await load(context, target, 'consume', { topic: 'hot' })
@@ -114,29 +105,22 @@ function hotCase(size: number, { codec, onRequest = false, stores = ['minio'] }:
   }
 }
 
-interface CatchUp {
-  readonly partitions?: number
-  /** Bayou keeps no records in its lanes after a flush, so that all come from the tables. */
-  readonly fromTables?: boolean
-}
-
-function catchUpCase(size: number, { partitions = 1, fromTables = false }: CatchUp = {}): Case {
-  const place = fromTables ? 'all of them come from the tables' : 'most records have left memory'
+function catchUpCase(size: number): Case {
   return {
-    name: `catch-up-${fromTables ? 'tables-' : ''}${sizeKey(size)}${partitions === 1 ? '' : `-${partitions}p`}`,
+    name: `catch-up-tables-${sizeKey(size)}`,
     theme: 'Consume',
-    about: `a consumer starts at the beginning, minutes after the producers; ${place}, ${sizeName(size)}, ${partitions === 1 ? 'one partition' : `${partitions} partitions`}; headers of batches only`,
+    about: `a consumer starts at the beginning, minutes after the producers; all records come from the table, ${sizeName(size)}, one partition; headers of batches only`,
     subjects: andOther(withKafka),
     stores: ['minio', 'dir'],
     columns: [bandwidth, recordRate, cpuPerGb],
     async run(context) {
-      const target = await context.start(fromTables ? { args: ['--lane-retention-bytes', '0', '--cache-bytes', '0'] } : {})
-      await load(context, target, 'create', { topic: 'behind', partitions })
+      const target = await context.start({ args: ['--lane-retention-bytes', '0', '--cache-bytes', '0'] })
+      await load(context, target, 'create', { topic: 'behind' })
       const records = Math.floor(((context.quick ? 4 : 12) * hotBytes) / (size + 10))
-      await load(context, target, 'produce', { topic: 'behind', size, records, seconds: 120, warmup: 0, partitions })
+      await load(context, target, 'produce', { topic: 'behind', size, records, seconds: 120, warmup: 0 })
       await flushed(target)
       const meter = await Meter.start(target)
-      const read = await load(context, target, 'scan', { topic: 'behind', partitions })
+      const read = await load(context, target, 'scan', { topic: 'behind' })
       const cost = await meter.stop((read.megabytesPerSecond ?? 0) * (read.seconds ?? 0))
       await target.stop()
       return { ...rates(read), ...cost }

@@ -1,5 +1,4 @@
 /** Produce as fast as it goes: by size, codec and number of partitions. */
-import type { LoadMode } from '../load.ts'
 import type { Subject } from '../target.ts'
 import type { StoreName } from '../stores.ts'
 import type { Case } from './case.ts'
@@ -10,8 +9,6 @@ interface Shape {
   readonly size: number
   readonly codec?: 'lz4' | 'zstd'
   readonly partitions?: number
-  readonly mode?: LoadMode
-  readonly onRequest?: boolean
   readonly subjects?: readonly Subject[]
   readonly stores?: readonly StoreName[]
 }
@@ -25,28 +22,21 @@ export const produceCases: readonly Case[] = [
   produceCase({ size: 100, codec: 'zstd', stores: minios }),
   produceCase({ size: 1024, codec: 'lz4' }),
   produceCase({ size: 1024, codec: 'zstd' }),
-  produceCase({ size: 18, codec: 'lz4', onRequest: true }),
-  produceCase({ size: 18, codec: 'zstd', onRequest: true }),
-  produceCase({ size: 10_240, codec: 'lz4', onRequest: true }),
-  produceCase({ size: 10_240, codec: 'zstd', onRequest: true }),
   produceCase({ size: 100, partitions: 16, stores: [...minios, 'dir'] }),
   produceCase({ size: 1024, partitions: 16, subjects: brokers, stores: [...minios, 'dir'] }),
   produceCase({ size: 1024, partitions: 100 }),
   produceCase({ size: 1024, partitions: 1000 }),
-  produceCase({ size: 1024, mode: 'blast', onRequest: true }),
-  produceCase({ size: 100, mode: 'blast', onRequest: true }),
 ]
 
-function produceCase({ size, codec, partitions = 1, mode = 'produce', onRequest = false, subjects, stores = ['minio'] }: Shape): Case {
+function produceCase({ size, codec, partitions = 1, subjects, stores = ['minio'] }: Shape): Case {
   const suffix = `${codec === undefined ? '' : `-${codec}`}${partitions === 1 ? '' : `-${partitions}p`}`
   return {
-    name: `${mode}-${sizeKey(size)}${suffix}`,
+    name: `produce-${sizeKey(size)}${suffix}`,
     theme: 'Produce',
     about:
       `unthrottled, ${sizeName(size)} half random, ${partitions === 1 ? 'one partition' : `${partitions} partitions`}` +
-      `${codec === undefined ? '' : `, ${codec} by the client`}${mode === 'blast' ? ', batches that were encoded once' : ''}`,
-    onRequest,
-    subjects: andOther(subjects ?? (codec === undefined && partitions === 1 && mode === 'produce' ? brokers : withKafka)),
+      (codec === undefined ? '' : `, ${codec} by the client`),
+    subjects: andOther(subjects ?? (codec === undefined && partitions === 1 ? brokers : withKafka)),
     stores,
     columns: [
       bandwidth,
@@ -62,10 +52,10 @@ function produceCase({ size, codec, partitions = 1, mode = 'produce', onRequest 
       await load(context, target, 'create', { topic: 'p', partitions })
       const shape = { topic: 'p', partitions, size, ...(codec !== undefined && { codec }) }
       // Warm up first: what the runtime spends once on compiling its code must not count as CPU per GB.
-      await load(context, target, mode, { ...shape, seconds: context.quick ? 1 : 4, warmup: 0 })
+      await load(context, target, 'produce', { ...shape, seconds: context.quick ? 1 : 4, warmup: 0 })
       await flushed(target)
       const meter = await Meter.start(target)
-      const result = await load(context, target, mode, { ...shape, seconds: secondsOf(context, 6, 4), warmup: 1 })
+      const result = await load(context, target, 'produce', { ...shape, seconds: secondsOf(context, 6, 4), warmup: 1 })
       const unflushedMb = ((await unflushedRecords(target)) * size) / MB
       const drainStart = performance.now()
       await flushed(target)

@@ -2,8 +2,8 @@
 //
 //	load <mode> -brokers HOST:PORT -topic NAME [flags]
 //
-// Modes: create (a topic), latency (one record in flight), produce (as fast as it goes), blast (the same from batches that were encoded
-// once), consume (all there is), scan (the same, counting batches by their headers), bursts (open loop, end to end; -smooth spreads the
+// Modes: create (a topic), latency (one record in flight), produce (as fast as it goes),
+// consume (all there is), scan (the same, counting batches by their headers), bursts (open loop, end to end; -smooth spreads the
 // records evenly), spread (open loop over -topics topics and -connections producers, until acknowledged), transact (one transaction
 // after the other), reader (kafka-go, with a commit after each record), times (the producer
 // of bursts alone, for -records records).
@@ -27,7 +27,6 @@ type options struct {
 	first       int
 	seconds     float64
 	warmup      float64
-	samples     bool
 	timeout     float64
 	size        int
 	rate        float64
@@ -59,7 +58,6 @@ func main() {
 	flags.IntVar(&o.partitions, "partitions", 1, "partitions of the topic")
 	flags.IntVar(&o.first, "first-partition", 0, "produce: the partitions begin with this one")
 	flags.Float64Var(&o.seconds, "seconds", 5, "how long to produce, warm-up included")
-	flags.BoolVar(&o.samples, "samples", false, "latency: also print each latency, so that runs can be pooled")
 	flags.Float64Var(&o.warmup, "warmup", 1, "seconds at the start that do not count")
 	flags.Float64Var(&o.timeout, "timeout", 120, "seconds after which it gives up")
 	flags.IntVar(&o.size, "size", 100, "bytes of a value, half of them random")
@@ -87,7 +85,7 @@ func main() {
 	time.AfterFunc(time.Duration(o.timeout*float64(time.Second)), func() { fail(fmt.Errorf("not done within %v seconds", o.timeout)) })
 
 	modes := map[string]func(options) (map[string]any, error){
-		"create": create, "latency": latency, "produce": produce, "blast": blast, "consume": consume, "scan": scan, "bursts": bursts,
+		"create": create, "latency": latency, "produce": produce, "consume": consume, "scan": scan, "bursts": bursts,
 		"spread": spread, "transact": transact, "reader": reader, "times": times,
 	}
 	mode, ok := modes[os.Args[1]]

@@ -51,11 +51,7 @@ func latency(o options) (map[string]any, error) {
 		}
 		ms = append(ms, one...)
 	}
-	result := map[string]any{"latencyMs": quantiles(ms), "recordsPerSecond": float64(len(ms)) / (o.seconds - o.warmup)}
-	if o.samples {
-		result["samplesMs"] = ms
-	}
-	return result, nil
+	return map[string]any{"latencyMs": quantiles(ms), "recordsPerSecond": float64(len(ms)) / (o.seconds - o.warmup)}, nil
 }
 
 // produce keeps the client's buffer full, so that the broker is what limits it.

@@ -1,4 +1,4 @@
-"""query_sum.py TABLE SQL: times a query of the column `amount` of `orders` in DuckDB alone, with one thread and no cache. Prints JSON."""
+"""query_sum.py TABLE SQL: times a query of `orders` in DuckDB alone, with one thread and no cache. Prints JSON."""
 import json
 import sys
 import time
@@ -16,6 +16,5 @@ for _ in range(7):
     started = time.perf_counter()
     rows = duckdb.execute(sys.argv[2].replace("orders", "read_parquet(?)"), [files]).fetchall()
     times.append(time.perf_counter() - started)
-sizes = "SELECT sum(total_compressed_size) FILTER (path_in_schema = 'amount'), sum(total_compressed_size) FROM parquet_metadata(?)"
-column_bytes, table_bytes = duckdb.execute(sizes, [files]).fetchone()
-print(json.dumps({"ms": median(times) * 1000, "rows": rows, "columnBytes": column_bytes, "tableBytes": table_bytes, "files": len(files)}))
+(table_bytes,) = duckdb.execute("SELECT sum(total_compressed_size) FROM parquet_metadata(?)", [files]).fetchone()
+print(json.dumps({"ms": median(times) * 1000, "rows": rows, "tableBytes": table_bytes, "files": len(files)}))

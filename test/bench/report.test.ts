@@ -188,7 +188,7 @@ describe('report of the bench', () => {
 describe('choice of cases', () => {
   it('a whole name is that case, the beginning of names all that are not on request', () => {
     assert.deepEqual(names('latency|produce-1k'), ['latency', 'produce-1k'])
-    assert.deepEqual(names('blast-1k'), ['blast-1k'])
+    assert.deepEqual(names('sql-small'), ['sql-small'])
     assert.deepEqual(names('events'), ['events-table', 'events-zstd', 'events-replay'])
   })
 
