@@ -6,16 +6,14 @@ import type { Reply } from '../../http/api/contract/http-client.ts'
 import type { Api, Input, Output, RouteKey } from '../../http/api/contract/routes.ts'
 import type { LagCause } from '../../http/api/contract/groups.ts'
 import type { FollowEvent } from '../../http/api/kafka/follow.ts'
-import { checkedInput } from '../../http/api/kafka/input.ts'
 import type { OutgoingRecord } from '../../http/api/kafka/produce.ts'
 import { bytesOf, jsonOf, withContent } from '../../http/api/kafka/record-json.ts'
 import type * as DecodeValues from '../../http/api/display/decode-values.ts'
 import type { Decoding } from '../../http/api/display/record-decoder.ts'
 import type { SchemaSources } from '../../http/api/display/schema-finder.ts'
 import { withOwnImportsResolved } from '../../runtime/own-imports.ts'
-import { realEnv } from '../../runtime/real-env.ts'
 import { fetchOf } from './http.ts'
-import { contextOf, kafkaApi, operationOf } from './kafka-api.ts'
+import { contextOf, inputOf, kafkaApi, operationOf } from './kafka-api.ts'
 import { KafkaSession } from './kafka-session.ts'
 import type { Target } from './target.ts'
 
@@ -89,7 +87,7 @@ export function clientOf(target: Target): Client {
     async *follow(input, signal) {
       if (session !== null) {
         const { followRecords } = await withOwnImportsResolved(() => import('../../http/api/kafka/follow.ts'))
-        return yield* followRecords(await checkedInput(FOLLOW, input, realEnv.clock), contextOf(session, decoding, signal), bytes => bytes)
+        return yield* followRecords(await inputOf(FOLLOW, input), contextOf(session, decoding, signal), bytes => bytes)
       }
       for await (const event of httpClient(overHttp()).stream(FOLLOW, input, signal))
         yield { ...event, records: event.records.map(record => withContent(record, bytesOf)) }

@@ -1,8 +1,9 @@
 /** Runs the operations of the API in a command, on top of a Kafka connection. Their code is loaded when it is needed. */
 import type { KafkaCalls } from '../../calls/calls.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
-import { routesBySubject } from '../../http/api/contract/routes.ts'
+import type { Route, Routes } from '../../http/api/contract/route.ts'
 import type { Api, RouteKey } from '../../http/api/contract/routes.ts'
+import { topicRoutes } from '../../http/api/contract/topics.ts'
 import type { Decoding } from '../../http/api/display/record-decoder.ts'
 import type { Context } from '../../http/api/kafka/calls.ts'
 import { checkedInput } from '../../http/api/kafka/input.ts'
@@ -14,18 +15,41 @@ import { realEnv } from '../../runtime/real-env.ts'
 type Operation = (input: never, context: Context) => unknown
 type Operations = Readonly<Partial<Record<RouteKey, Operation>>>
 
-const subjects: readonly (readonly [routes: object, load: () => Promise<Operations>])[] = [
-  [topicOperations, async () => topicOperations],
-  [routesBySubject.records, async () => (await import('../../http/api/kafka/records.ts')).recordOperations],
-  [routesBySubject.groups, async () => (await import('../../http/api/kafka/groups.ts')).groupOperations],
-  [routesBySubject.transactions, async () => (await import('../../http/api/kafka/transactions.ts')).transactionOperations],
-  [routesBySubject.security, async () => (await import('../../http/api/kafka/security.ts')).securityOperations],
+/** To build the schemas of all routes takes a quarter of the time of a short command, so each subject is loaded by itself. */
+const subjects: readonly (readonly [routes: () => Promise<Routes>, operations: () => Promise<Operations>])[] = [
+  [async () => topicRoutes, async () => topicOperations],
+  [
+    async () => (await import('../../http/api/contract/records.ts')).recordRoutes,
+    async () => (await import('../../http/api/kafka/records.ts')).recordOperations,
+  ],
+  [
+    async () => (await import('../../http/api/contract/groups.ts')).groupRoutes,
+    async () => (await import('../../http/api/kafka/groups.ts')).groupOperations,
+  ],
+  [
+    async () => (await import('../../http/api/contract/transactions.ts')).transactionRoutes,
+    async () => (await import('../../http/api/kafka/transactions.ts')).transactionOperations,
+  ],
+  [
+    async () => (await import('../../http/api/contract/security.ts')).securityRoutes,
+    async () => (await import('../../http/api/kafka/security.ts')).securityOperations,
+  ],
 ]
 
 /** Undefined if the route needs the HTTP port. */
 export async function operationOf(key: RouteKey): Promise<Operation | undefined> {
-  const load = subjects.find(([routes]) => key in routes)?.[1]
-  return load && (await withOwnImportsResolved(load))[key]
+  if (key in topicOperations) return (topicOperations as Operations)[key]
+  for (const [routes, operations] of subjects)
+    if (key in (await withOwnImportsResolved(routes))) return (await withOwnImportsResolved(operations))[key]
+  return undefined
+}
+
+/** Returns the input with its defaults. Rejects with ApiError. */
+export async function inputOf(key: RouteKey, input: unknown): Promise<never> {
+  let route: Route | undefined
+  for (const [routes] of subjects) route ??= (await withOwnImportsResolved(routes))[key]
+  route ??= (await withOwnImportsResolved(() => import('../../http/api/contract/routes.ts'))).routes[key]
+  return await checkedInput(route, input, realEnv.clock)
 }
 
 export function contextOf(kafka: KafkaCalls, decoding: Decoding | null, signal: AbortSignal): Context {
@@ -48,7 +72,7 @@ export function kafkaApi(kafka: KafkaCalls, decoding: Decoding | null = null): A
   const start = async (key: RouteKey, input: unknown, signal = new AbortController().signal): Promise<unknown> => {
     const operation = await operationOf(key)
     if (operation === undefined) throw new ApiError(501, 'NEEDS_HTTP', `${key} is only available on a broker's HTTP port`)
-    return await operation(await checkedInput(key, input, realEnv.clock), contextOf(kafka, decoding, signal))
+    return await operation(await inputOf(key, input), contextOf(kafka, decoding, signal))
   }
   return {
     call: async (key, input, signal) => (await start(key, input, signal)) as never,

@@ -34,7 +34,7 @@ export function apiRoutes(parts: AdminParts): Routes {
     route({
       key,
       rule: ruleOf(key, parts),
-      read: call => checkedInput(key, inputOf(routes[key], call), parts.broker.env.clock),
+      read: call => checkedInput(routes[key], inputOf(routes[key], call), parts.broker.env.clock),
       answer: (call, input) => run(key, input, call, parts),
     }),
   )

@@ -9,6 +9,7 @@ import { onTopic } from '../../gate/caller.ts'
 import { ownCaller } from '../broker/context.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { ApiError } from '../contract/api-error.ts'
+import { routes } from '../contract/routes.ts'
 import type { Input } from '../contract/routes.ts'
 import { inJob } from '../derived/define.ts'
 import { derivedOperations, requireWrites, takeOver } from '../derived/operations.ts'
@@ -141,7 +142,7 @@ async function run(
   input: object,
   owner: BrokerContext,
 ): Promise<string[]> {
-  return (await derivedOperations[key](await checkedInput(key, input, owner.clock), owner)).warnings
+  return (await derivedOperations[key](await checkedInput(routes[key], input, owner.clock), owner)).warnings
 }
 
 function conflict(message: string): ApiError {

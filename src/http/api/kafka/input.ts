@@ -5,8 +5,7 @@
 import { z } from 'zod'
 import { TimeSlice } from '../../../../storage/tasks/time-slices.ts'
 import type { SliceClock } from '../../../../storage/tasks/time-slices.ts'
-import { routes } from '../contract/routes.ts'
-import type { RouteKey } from '../contract/routes.ts'
+import type { Route } from '../contract/route.ts'
 import { invalid } from './calls.ts'
 
 interface Plan {
@@ -16,11 +15,11 @@ interface Plan {
 }
 
 const ISSUES_NAMED = 3
-const plans = new Map<RouteKey, Plan>()
+const plans = new Map<Route, Plan>()
 
 /** Returns the input with its defaults. Rejects with ApiError. */
-export async function checkedInput(key: RouteKey, input: unknown, clock: SliceClock): Promise<never> {
-  const { outline, lists } = plans.getOrInsertComputed(key, () => planOf(routes[key].input))
+export async function checkedInput(route: Route, input: unknown, clock: SliceClock): Promise<never> {
+  const { outline, lists } = plans.getOrInsertComputed(route, () => planOf(route.input))
   const checked = parsed(outline, input, [])
   const timeSlice = new TimeSlice(clock)
   for (const [name, { element }] of lists) {
