@@ -188,6 +188,20 @@ test('documents of messages with a schema', async t => {
     assert.equal((await outcomeOf('id')).compiler, 1)
   })
 
+  await t.test('a plan whose expressions have got a recursive part in another form is not upgraded', async () => {
+    const value = writerOf('syntax = "proto3"; message M { int32 id = 1; M child = 3; }')('1a020802')
+    for (const [item, marks] of [
+      ['child::VARCHAR', { isChecked: undefined, isDecoded: undefined }],
+      ['md5(child)', { isChecked: true, isDecoded: true }],
+    ] as const) {
+      const { plan, upgrade } = await compiled(job, `SELECT ${item} AS x FROM t`, { t: [value] })
+      const sources = plan.sources.map(one => ({ ...one, fields: [{ ...one.fields[0], isDecoded: marks.isDecoded }] }))
+      const release = { compiler: undefined, mergesUnions: undefined, isChecked: marks.isChecked }
+      assert.match(await upgrade({ ...release, sources }), /in another way/, item)
+      assert.equal((await upgrade(release)).compiler, 1, item)
+    }
+  })
+
   await t.test('a plan of release 0.10.0, which has read declared defaults of Protobuf as NULL, is not upgraded', async () => {
     const value =
       writerOf(`syntax = "proto2"; message Order { optional int32 id = 1; optional int32 n = 2 [default = 7]; optional Box box = 3; }

@@ -12,7 +12,7 @@ import { noMemberName } from '../../../storage/values/layout/placement.ts'
 import { listStep } from '../../../storage/values/repeats.ts'
 import { columnName, ownedBy } from '../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
-import { columnsOf } from '../child/derive/relations.ts'
+import { columnsOf, leafTypeOf } from '../child/derive/relations.ts'
 import { writtenName } from '../child/derive/typed-fields.ts'
 import { undefinedIfInvalid } from '../errors.ts'
 import { hadOtherUnions } from '../fields/former-unions.ts'
@@ -125,7 +125,9 @@ function withField(fields: readonly ValueField[], path: readonly string[], type:
 
 /** The parts of a plan that determine its rows, as they are stored. */
 function resultsOf({ statement, members, computed, columns, sets, sources }: Compiled & { sources: readonly SourceShape[] }): unknown {
-  const read = sources.map(({ texts, copies }) => [
+  const read = sources.map(({ fields, texts, copies }) => [
+    // The same statement gives other rows for the JSON of a recursive part than for its bytes.
+    columnsOf(fields).flatMap(column => (leafTypeOf(column) === 'json' ? [column.names] : [])),
     texts,
     copies?.map(({ member, path, listDepth, lists }) => [member, path, listDepth, lists]),
   ])
