@@ -106,12 +106,11 @@ test('the shapes of derived topics', async t => {
     assert.deepEqual(await derivedValues(broker, 'attributes'), ['{"name":"size"}'])
   })
 
-  await t.test('rows with their own time have the retention of their source, and a time that SQL takes for a text is named', async () => {
+  await t.test('rows with their own time have the retention of their source', async () => {
     await create(api, 'events', [{ seen: '2020-01-01T00:00:00Z', id: 1 }], { 'retention.ms': '3600000', 'bayou.value.format': 'bytes' })
     const sql = 'SELECT epoch_ms(seen) AS timestamp, id FROM events'
-    const { configs, said } = await derive('timed', sql)
+    const { configs } = await derive('timed', sql)
     assert.equal(configs['retention.ms'], '3600000')
-    assert.match(said, /Expressions see seen of events as dates or as times/)
   })
 
   await t.test('deletes reach a join with VALUES, and a filter of the changes of a database', async () => {

@@ -36,7 +36,7 @@ import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partiti
 import { areChanges, hasDroppedDeletes, hasLostChanges, hasStates } from './deletes.ts'
 import { examplesOf } from './examples.ts'
 import { keepsHistory } from './retention.ts'
-import { commonSqlTypes, typesIn } from './query-types.ts'
+import { commonSqlTypes } from './query-types.ts'
 
 interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly found: Omit<QuerySource, 'paths'>
@@ -46,8 +46,6 @@ interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly hasKeys: boolean
   /** Whether the source has fields that `found` lacks, for example because of the column limit. */
   readonly lacksColumns: boolean
-  /** Whether SQL reads the source's fields from schemaless JSON, in which times may be strings. */
-  readonly isTextInSql: boolean
 }
 
 const SOURCES_MAX = 20
@@ -121,13 +119,6 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
       warnings.push(
         `Some fields of ${topic.name} have no column, for example beyond bayou.value.columns.max, so stars, and structs in expressions, leave them out. Take them from value, or pass whole messages on with a bare SELECT *.`,
       )
-    const times = typed[at]!.isTextInSql
-      ? typesIn(sources[at]!.fields).flatMap(([path, type]) => (/^(timestamp|date)$/.test(type) ? path : []))
-      : []
-    if (times.length > 0)
-      warnings.push(
-        `Expressions see ${times.slice(0, LISTED_MAX).join(', ')} of ${topic.name} as dates or as times in UTC. In SQL they may be strings, unless the topic has bayou.value.format=auto, so the results may differ.`,
-      )
   }
   if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. Expressions get the text of such a field.`)
   warnings.push(...formWarnings(plan.unproved!, true))
@@ -180,7 +171,6 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
       sampled: null,
       hasKeys: false,
       lacksColumns: tableLacks,
-      isTextInSql: false,
     }
   }
   const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [batch])
@@ -215,7 +205,6 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     hasKeys: larger.messages.some(({ hasKey }) => hasKey),
     lacksColumns:
       found?.isCut === false ? tableLacks && !isAll : tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
-    isTextInSql: !isAuto && refs.length === 0,
   }
 }
 

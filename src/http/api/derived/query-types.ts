@@ -153,7 +153,7 @@ export function commonSqlTypes(sources: readonly (readonly ValueField[])[]): Fie
 }
 
 /** Returns the dotted path and the type of each field, at all levels. */
-export function typesIn(fields: readonly UsedField[] = [], parent = ''): [path: string, type: string][] {
+function typesIn(fields: readonly UsedField[] = [], parent = ''): [path: string, type: string][] {
   return fields.flatMap(({ name, type, isDecoded }) =>
     typeof type === 'string'
       ? [[parent + name, isDecoded === true ? 'json' : type]]
