@@ -14,17 +14,16 @@ const part = (id: number) => ({ id, child: null, ping: null, kids: [], named: {}
 
 const ofBytes = {
   'hex(child)': '0802',
-  'child.to_base64()': 'CAI=',
+  'to_base64(child)': 'CAI=',
   "md5(child::BLOB || 'salt'::BLOB)": hash('md5', '\b\u0002salt'),
-  'hex(coalesce(ping, child))': '',
-  'hex(kids[1])': '0803',
+  'hex(coalesce(ping::BLOB, child::BLOB))': '',
+  'hex((kids::BLOB[])[1])': '0803',
   'bit_length(child::BIT)': 16,
-  "hex(named['k'])": '0804',
-  'hex(map_entries(named)[1].value)': '0804',
-  '[hex(k) FOR k IN kids]': ['0803'],
-  'list_transform(items, lambda i: hex(i.a))': ['0805'],
+  "hex((named::MAP(VARCHAR, BLOB))['k'])": '0804',
+  '[hex(k) FOR k IN kids::BLOB[]]': ['0803'],
+  'list_transform(items::STRUCT(a BLOB)[], lambda i: hex(i.a))': ['0805'],
   '(SELECT hex(child))': '0802',
-  "ping = ''": true,
+  "ping::BLOB = ''": true,
 }
 const ofJson = {
   child: part(2),
@@ -39,6 +38,8 @@ const ofJson = {
   "list_transform(kids, lambda k: k ->> 'id')": ['3'],
   'items[1].b.id': 6,
   "ping = '{}'": true,
+  'md5(kids[1]::VARCHAR)': hash('md5', JSON.stringify(part(3))),
+  'md5(to_json(child))': hash('md5', JSON.stringify(part(2))),
 }
 
 test('uses of recursive parts', async t => {
@@ -64,11 +65,10 @@ test('uses of recursive parts', async t => {
 
   await t.test('a part is followed through subqueries, unions and lists', async () => {
     for (const [sql, row] of Object.entries({
-      'SELECT hex(x) AS h, child FROM (SELECT coalesce(child, NULL) AS x, child FROM t)': { h: '0802', child: part(2) },
       'WITH m(x, y) AS (SELECT child, ping FROM t) SELECT hex(x) AS h, y::VARCHAR AS y FROM m': { h: '0802', y: '{}' },
-      'SELECT hex(x) AS h, y FROM (SELECT child AS x, ping AS y FROM t UNION ALL SELECT kids[1], ping FROM t)': { h: '0802', y: {} },
-      'SELECT to_base64(k) AS h, k FROM t, unnest(kids) u(k)': { h: 'CAM=', k: part(3) },
-      'SELECT hex(a) AS h, b FROM (SELECT unnest(items, recursive := true) FROM t)': { h: '0805', b: part(6) },
+      'SELECT hex(x) AS h, y FROM (SELECT child AS x, ping AS y FROM t UNION ALL SELECT child, ping FROM t)': { h: '0802', y: {} },
+      'SELECT to_base64(k) AS h FROM t, unnest(kids::BLOB[]) u(k)': { h: 'CAM=' },
+      'SELECT k FROM t, unnest(kids) u(k)': { k: part(3) },
       'SELECT hex(x) AS h, ping FROM (SELECT * RENAME (child AS x) FROM t)': { h: '0802', ping: {} },
       'SELECT child AS x, hex(x) AS h FROM t o WHERE o.child IS NOT NULL': { x: part(2), h: '0802' },
       "SELECT md5(child::VARCHAR) AS h FROM (SELECT child ->> 'id' AS child FROM t)": { h: hash('md5', '2') },
@@ -83,44 +83,65 @@ test('uses of recursive parts', async t => {
 
   await t.test('a constant text or a cast says which form a comparison means', async () => {
     for (const rest of [
-      "WHERE ping = '{}' AND child <> ''",
+      "WHERE ping = '{}' AND child::BLOB <> ''",
       "WHERE nullif(ping, '{}') IS NULL",
-      "WHERE nullif(ping, '') IS NULL",
+      "WHERE nullif(ping::BLOB, '') IS NULL",
+      'WHERE ping = json_object()',
       'WHERE ping::VARCHAR = json_object()',
       "WHERE child::BLOB IN (SELECT unhex('0802'))",
       "JOIN (VALUES ('{}')) v(x) ON ping::VARCHAR = x",
     ])
       await assertRow(`SELECT id, kids[1].id AS kid FROM t ${rest}`, { id: 1, kid: 3 })
     for (const rest of [
-      'WHERE ping = json_object()',
+      "WHERE child <> ''",
+      "WHERE nullif(ping, '') IS NULL",
+      "WHERE child = unhex('0802')",
       "WHERE child IN (SELECT unhex('0802'))",
       "WHERE (child, id) = ('', 1)",
       "WHERE md5(child || 'salt'::BLOB) = ''",
-      "JOIN (VALUES ('{}')) v(x) ON ping = x",
-      "JOIN (VALUES ('')) v(ping) USING (ping)",
+      "JOIN (VALUES (''::BLOB)) v(x) ON ping = x",
+      "JOIN (VALUES (''::BLOB)) v(ping) USING (ping)",
     ])
       await assert.rejects(resultOf(`SELECT id FROM t ${rest}`), { message: /could mean its bytes or its JSON/, hint: /child::BLOB/ }, rest)
   })
 
-  await t.test('a part that is used in both forms is refused, and the cast that the error names resolves it', async () => {
-    for (const list of [
-      'md5(child) AS h, child.id',
-      "list_transform(kids, lambda k: hex(k) || (k ->> 'id')) AS x",
-      'to_base64(child) AS h, coalesce(child, NULL) AS c',
-      'child AS key, to_json(child) AS c',
-      'hex(x) AS h, x FROM (SELECT coalesce(child, NULL) AS x',
-      "ping IN ('', '{}') AS x",
-    ]) {
-      const sql = `SELECT ${list} FROM t${list.includes('FROM (') ? ')' : ''}`
-      await assert.rejects(resultOf(sql), { message: /both as bytes and as JSON/, hint: /md5\(child::VARCHAR\)/ }, sql)
-    }
-    const json = JSON.stringify(part(2))
-    await assertRow('SELECT md5(child::VARCHAR) AS h, to_base64(encode(child::VARCHAR)) AS b, child.id FROM t', {
-      h: hash('md5', json),
-      b: btoa(json),
-      id: 2,
-    })
-  })
+  await t.test(
+    'a part that is used in both forms, or whose bytes are not taken at its name, is refused, and the cast that the error names resolves it',
+    async () => {
+      for (const list of [
+        'md5(child) AS h, child.id',
+        "list_transform(kids, lambda k: hex(k) || (k ->> 'id')) AS x",
+        'to_base64(child) AS h, coalesce(child, NULL) AS c',
+        'child AS key, to_json(child) AS c',
+        'hex(x) AS h, x FROM (SELECT coalesce(child, NULL) AS x',
+        "ping IN ('', '{}') AS x",
+        'child.hex()',
+        'hex(coalesce(ping, child))',
+        'hex(kids[1])',
+        "hex(named['k'])",
+        'hex(map_entries(named)[1].value)',
+        '[hex(k) FOR k IN kids]',
+        'list_transform(items, lambda i: hex(i.a))',
+        'kids[1]::BLOB',
+        'hash(items[1])',
+        '(SELECT md5(max(k)) FROM unnest(kids) u(k))',
+        'kids[1] AS key, id',
+        'coalesce(child, NULL) AS value',
+        'hex(k) FROM (SELECT unnest(kids) AS k',
+        'k AS key, id FROM (SELECT id, unnest(kids) AS k',
+        'hex(a) FROM (SELECT unnest(items, recursive := true)',
+      ]) {
+        const sql = `SELECT ${list} FROM t${list.includes('FROM (') ? ')' : ''}`
+        await assert.rejects(resultOf(sql), { message: /its bytes or its JSON/, hint: /::VARCHAR.*::BLOB/ }, sql)
+      }
+      const json = JSON.stringify(part(2))
+      await assertRow('SELECT md5(child::VARCHAR) AS h, to_base64(encode(child::VARCHAR)) AS b, child.id FROM t', {
+        h: hash('md5', json),
+        b: btoa(json),
+        id: 2,
+      })
+    },
+  )
 
   await t.test('the value of the record has the bytes of a part, unless the query asks for JSON', async () => {
     const valueOf = async (item: string) => (await (await compiled(job, `SELECT ${item} AS value FROM t`, { t: [value] })).run()).values
@@ -136,7 +157,7 @@ test('uses of recursive parts', async t => {
   })
 
   await t.test('a selected part has the hint for JSON, also if the query takes its bytes', async () => {
-    const { hints } = await resultOf('SELECT child, kids, child::BLOB AS raw, hex(kids[1]) AS h, id::JSON AS doc FROM t')
+    const { hints } = await resultOf('SELECT child, kids, child::BLOB AS raw, hex((kids::BLOB[])[1]) AS h, id::JSON AS doc FROM t')
     assert.deepEqual(hints, { child: 'text', kids: 'map', 'kids.*': 'text', raw: 'base64', h: 'text', doc: null })
   })
 
@@ -158,8 +179,7 @@ test('uses of recursive parts', async t => {
       ['(SELECT first(k) FROM unnest(kids) u(k)) AS x FROM t', part(3), { x: 'text' }],
       ['(SELECT arg_max(i, i.n) FROM unnest(items) u(i)) AS x FROM t', item, { 'x.a': 'text', 'x.b': 'text', 'x.n': null }],
       ['v.* FROM t, (VALUES (child)) v(x)', part(2), { x: 'text' }],
-      ['(SELECT md5(max(k)) FROM unnest(kids) u(k)) AS x FROM t', hash('md5', '\b\u0003'), { x: 'text' }],
-      ['(SELECT md5(mode(k)) FROM unnest(kids) u(k)) AS x FROM t', hash('md5', '\b\u0003'), { x: 'text' }],
+      ['(SELECT md5(max(k)) FROM unnest(kids::BLOB[]) u(k)) AS x FROM t', hash('md5', '\b\u0003'), { x: 'text' }],
     ] as const) {
       const result = await resultOf(`SELECT ${rest}`)
       assert.deepEqual([result.row, result.hints], [{ x }, hints], rest)

@@ -91,16 +91,23 @@ test('names and masks in queries', async t => {
       assert.deepEqual((await query(sql)).plan.omits, ['key', 'headers'], sql)
       assert.match(await lostMaskOf(sql), /^(key|headers)$/, sql)
     }
-    for (const sql of ['SELECT *, NULL AS key FROM (SELECT id, key FROM t)', 'SELECT * FROM (SELECT user.*, NULL AS key FROM t)'])
+    for (const sql of [
+      'SELECT *, NULL AS key FROM (SELECT id, key FROM t)',
+      'SELECT * FROM (SELECT user.*, NULL AS key FROM t)',
+      // The rows would lack the field, and have the key of the record in its place.
+      'SELECT user.*, key FROM t',
+      'SELECT unnest(user), key FROM t',
+      'SELECT * RENAME (email AS key), key FROM t',
+    ])
       await assert.rejects(query(sql), /two columns key/)
     for (const select of ['*', 'id, key', '* EXCLUDE (key), NULL AS key'])
       assert.equal((await rowOf(`WITH m AS (SELECT id, NULL AS key FROM t) SELECT ${select} FROM m`)).key, null)
   })
 
-  await t.test('an inner column of that name which the query reads, or splits from a pair, is no mask', async () => {
+  await t.test('an inner column of that name which the query reads is no mask', async () => {
     const unmasked = [
-      `WITH p AS (SELECT split_part(pair, '=', 1) AS key, split_part(pair, '=', 2) AS v FROM ${pairs}) SELECT v FROM p`,
-      `WITH p(headers, v) AS (SELECT split(pair, '=')[1], split(pair, '=')[2] FROM ${pairs}) SELECT v FROM p`,
+      `WITH p AS (SELECT split_part(pair, '=', 1) AS key, split_part(pair, '=', 2) AS v FROM ${pairs}) SELECT v FROM p WHERE key = 'a'`,
+      `WITH p(headers, v) AS (SELECT split(pair, '=')[1], split(pair, '=')[2] FROM ${pairs}) SELECT v, headers AS h FROM p`,
       'SELECT key AS pseudonym FROM (SELECT md5(key) AS key FROM t)',
       'SELECT id FROM (SELECT id, 0 AS timestamp FROM t)',
       "SELECT id FROM (SELECT id, decode(key) AS key FROM t) WHERE key <> ''",

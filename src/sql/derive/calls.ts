@@ -143,8 +143,6 @@ export interface Findings {
   /** The fields that have had no value, and that expressions read as text. */
   readonly declared: readonly string[]
   readonly leaves: readonly Leaf[]
-  /** Whether the result has the bytes of a recursive part where it should have JSON. */
-  readonly exposesBytes: boolean
   /** For each source, the outline of its rows; null if it is not known. */
   readonly outlines: readonly (Outline | null)[]
   /** Whether a record can yield no row. */

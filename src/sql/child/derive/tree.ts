@@ -3,12 +3,18 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import { SqlError } from '../../errors.ts'
 import { folded } from '../../sql-text.ts'
 
+/** A common table expression. */
+export interface Cte extends Node {
+  query_node: Node
+  aliases?: string[]
+}
+
 export interface Node {
   class?: string
   type?: string
   alias?: string
   // Queries
-  cte_map?: { map?: { key: string; value: { query_node: Node; aliases?: string[] } }[] }
+  cte_map?: { map?: { key: string; value: Cte }[] }
   cte_name?: string
   modifiers?: Node[]
   select_list?: Node[]
@@ -103,12 +109,6 @@ export function itemsOf({ select_list: items = [] }: Node): Node[] {
   )
 }
 
-/** Returns the items that name the columns of a query, up to its first star. */
-export function leadingItemsOf({ select_list: items, children = [] }: Node): Node[] {
-  const star = items?.findIndex(item => item.class === 'STAR')
-  return items?.slice(0, star === -1 ? undefined : star) ?? children.slice(0, 1).flatMap(leadingItemsOf)
-}
-
 export function literalOf(node: Node | undefined): { readonly kind: string; readonly text?: string } | undefined {
   return node?.['literal'] as ReturnType<typeof literalOf>
 }
@@ -117,16 +117,31 @@ export function isNull(node: Node): boolean {
   return node.class === 'CAST' ? isNull(node['child'] as Node) : /NULL/.test(literalOf(node)?.kind ?? '')
 }
 
-/** Returns a test of whether a part of a query reads a topic, directly or through common table expressions. */
-export function topicReaderOf(query: Node): (part: object | undefined) => boolean {
-  const named = [...nodesOf(query)].flatMap(({ cte_map: all }) => all?.map ?? [])
-  const readsTopic = (part: object | undefined, unseen: typeof named): boolean =>
-    nodesOf(part).some(({ type, qualified_name: name }) => {
-      if (type !== 'BASE_TABLE') return false
-      const { true: same = [], false: rest = [] } = Object.groupBy(unseen, ({ key }) => `${folded(key) === folded(name!.path!.join('.'))}`)
-      return same.length === 0 || same.some(({ value }) => readsTopic(value, rest))
-    })
-  return part => readsTopic(part, named)
+export interface Flow {
+  /** The nodes that read a topic, directly or through common table expressions. */
+  readonly flowing: Set<Node | undefined>
+  /** What the tables name that are no topics. */
+  readonly ctes: Map<Node, Cte>
+}
+
+/** Resolves the names of the tables in a query. */
+export function flowOf(
+  node: Node,
+  outer: readonly { key: string; value: Cte }[] = [],
+  flow: Flow = { flowing: new Set(), ctes: new Map() },
+): Flow {
+  const { cte_map: { map: own = [] } = {}, ...others } = node
+  // A recursion reads a topic only if another of its tables does.
+  const visible = [...outer, ...(node.type === 'RECURSIVE_CTE_NODE' ? [{ key: node.cte_name!, value: { query_node: {} } }] : []), ...own]
+  const below = Object.values(others).filter((child): child is Node => typeof child === 'object' && child !== null)
+  for (const [at, { value }] of own.entries()) flowOf(value, visible.slice(0, at - own.length), flow)
+  for (const child of below) flowOf(child, visible, flow)
+  const path = node.type === 'BASE_TABLE' ? node.qualified_name!.path!.map(folded) : undefined
+  const cte = visible.findLast(({ key }) => [folded(key), `recurring\0${folded(key)}`].includes(path?.join('\0') ?? '\0'))?.value
+  if (cte !== undefined) flow.ctes.set(node, cte)
+  if (path === undefined ? below.some(child => flow.flowing.has(child)) : cte === undefined || flow.flowing.has(cte.query_node))
+    flow.flowing.add(node)
+  return flow
 }
 
 /** The name in lower case of the column that an item of a SELECT makes. It is empty if DuckDB chooses it. */

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, Query, QuerySource } from '../../../derive/calls.ts'
+import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import { unprovedOf } from '../../../derive/forms.ts'
 import { compilerMarks, elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
@@ -15,11 +16,11 @@ import { filtersOf } from '../filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
 import { hasNullKey, keyFormsOf } from './key-forms.ts'
 import { leavesIn } from './leaves.ts'
-import { shadowedMaskIn } from './lost-parts.ts'
+import { shadowedIn } from './lost-parts.ts'
 import { outlineOf } from './outlines.ts'
-import { isPart, partsOf } from './outputs.ts'
+import { partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
-import { needsBothForms } from './part-uses.ts'
+import { checkJsonUses, withForms } from './part-uses.ts'
 import type { Access } from './passed-fields.ts'
 import { printed } from '../print.ts'
 import { probeOf } from './probes.ts'
@@ -55,9 +56,7 @@ async function compileQuery(connection: DuckDBConnection, { sql, sources: given,
   for (let mended = 0; ; mended++) {
     const rewriter = rewriterOf('types')
     try {
-      const result = await withTexts(await compileBy(rewriter), rewriterOf, compileBy)
-      if (result.findings.exposesBytes) throw needsBothForms()
-      return result
+      return await withTexts(await compileBy(rewriter), rewriterOf, compileBy)
     } catch (error) {
       if (
         !(error instanceof SqlError) ||
@@ -92,9 +91,10 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
   const statement = await statementOf(connection, bound, copiesParts)
   const members = new UsedMembers(statement.applications, rewriter.passed.spreads)
   const sources = await shapesOf(bound, members)
-  const shadowed = shadowedMaskIn(written, bound.outputs, sources)
-  if (shadowed !== undefined)
-    throw refusal(`two columns ${shadowed}`, `Leave one out, as in SELECT * EXCLUDE (${shadowed}), NULL AS ${shadowed}.`)
+  const planned = async (tree: Node) => await applicationsOf(connection, over(bound.empty, `FROM (${await bound.sqlOf(tree)})`))
+  if (sources.some(({ fields }) => hasDecodedFields(fields))) await checkJsonUses(bound.tree, bound.outputs, planned)
+  const shadowed = shadowedIn(written, bound.outputs, sources, nameOf)
+  if (shadowed !== undefined) throw refusal(`two columns ${shadowed}`, `Leave the first one out, as in * EXCLUDE (${shadowed}).`)
   const [implied] = copiesParts ? [] : impliedParts(written, bound.outputs, sources)
   if (implied !== undefined)
     throw refusal(
@@ -111,11 +111,11 @@ async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewri
   const { uses, passed, bare } = rewriter
   for (const [item, former] of passed.unnamed) item.alias = (await printed(connection, selectOf([former]))).replace('SELECT ', '')
   const typed = uses.map((use, at): SourceShape => {
-    const [{ fields: named, ...shape }, fields, stars] = [use.shape, passed.usedOf(at), passed.starsOf(at)]
+    const [shape, stars, withForm] = [use.shape, passed.starsOf(at), withForms(form => passed.usedOf(at, form))]
     return {
       ...shape,
-      fields,
-      named,
+      fields: passed.usedOf(at).map(withForm),
+      named: shape.fields.map(withForm),
       ...(stars.length > 0 && { stars }),
       ...(bare.length > 0 && { bare }),
       ...(passed.hasTexts && { texts: passed.texts[at]! }),
@@ -228,12 +228,8 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
   const exact = hasNanos ? await outputsWith(shapes.map((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all))) : outputs
   const cut = exact.filter(one => isCut(one) && isComputed(one) && !isMeant(one)).map(({ name }) => name)
   const withFractions = shapes.map(shape => relationWith({ ...shape, fields: withDoubles(shape.fields) }, null))
-  const reaches = (name: string): boolean => bound.rewriter.parts.reaches(name)
-  const hasBytes = ({ name, type }: Output): boolean =>
-    (isPart(name) ? /.BLOB/ : /BLOB/).test(type.toString()) && bound.rewriter.parts.passesBytes(name)
   const widened = await outputsWith(withFractions).catch(() => outputs)
   return {
-    exposesBytes: outputs.filter(isComputed).some(hasBytes),
     starred: uses.map(use => use.inStars),
     unlisted: uses.map(use => [...use.unlisted]),
     constructs: constructsIn(written),
@@ -244,7 +240,7 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
       outputs,
       widened,
       given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
-      reaches,
+      shapes.some(({ fields }) => hasDecodedFields(fields)),
     ),
     outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
     declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),

@@ -8,7 +8,7 @@ import type { QuerySource } from '../../../derive/calls.ts'
 import { folded } from '../../../sql-text.ts'
 import type { Unknown } from './passed-fields.ts'
 import { columnOf, itemOf, withItem } from '../typed-fields.ts'
-import { isLambda, isLength, unnestColumnsOf, unnestedBy } from './text-syntax.ts'
+import { isLambda, testedBy, unnestColumnsOf, unnestedBy } from './text-syntax.ts'
 import { aliasOf, aliasesIn, argumentsOf, nodesOf, tablesIn } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
@@ -77,14 +77,8 @@ export class Declarations {
   /** Whether the query only selects, unnests or counts a list, or tests it for NULL. Other expressions would turn its elements into texts. */
   #ignoresElementType(name: string): boolean {
     const nodes = [...nodesOf(this.#query)]
-    const operandsOf = (node: Node): Node[] =>
-      isLength(node) || unnestedBy(node) !== undefined
-        ? argumentsOf(node)
-        : /^OPERATOR_IS_(NOT_)?NULL$/.test(node.type ?? '')
-          ? node.children!
-          : []
     const harmless = new Set([
-      ...nodes.flatMap(operandsOf),
+      ...nodes.flatMap(node => (unnestedBy(node) === undefined ? testedBy(node) : argumentsOf(node))),
       ...nodes.flatMap(({ select_list: items = [] }) => items.filter(item => item.alias === undefined)),
       ...(this.#query.select_list ?? []),
     ])

@@ -4,7 +4,7 @@ import type { Findings, Query } from '../../../derive/calls.ts'
 import { recordAlias } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
 import { faithfulPrintOf } from '../print.ts'
-import { aliasOf, column, isNull, nodesOf, parsed, selectsOf, tablesIn, topicReaderOf } from '../tree.ts'
+import { aliasOf, column, flowOf, isNull, nodesOf, parsed, selectsOf, tablesIn } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 const isKey = ({ alias, column_names: path }: Node): boolean => /^(record\.)?key$/i.test(alias ?? path?.at(-1) ?? '')
@@ -34,14 +34,12 @@ export async function keyFormsOf(
 
 /** Selects the key on the whole way from the sources to the result. If messages have a field `key`, it must be `record.key`. */
 function addKey(query: Node, hasField: boolean): void {
-  const [nodes, readsTopic, done] = [[...nodesOf(query)], topicReaderOf(query), new Set<Node>()]
-  const named = nodes.flatMap(({ cte_map: all }) => all?.map ?? [])
+  const [nodes, { flowing, ctes }, done] = [[...nodesOf(query)], flowOf(query), new Set<Node>()]
   const addTo = (select: Node): void => {
     const [items, tables] = [select.select_list ?? [], tablesIn(select.from_table ?? {})]
-    const table = tables.find(readsTopic)
+    const table = tables.find(one => flowing.has(one))
     if (table === undefined || items.some(isKey) || done.size === done.add(select).size) return
-    const cte = named.find(({ key }) => folded(key) === folded(table.qualified_name?.path?.join('.') ?? ''))?.value
-    const inner = table.subquery?.node ?? cte?.query_node
+    const inner = table.subquery?.node ?? ctes.get(table)?.query_node
     for (const part of inner === undefined ? [] : selectsOf(inner)) addTo(part)
     const alias = folded(aliasOf(table))
     if (inner !== undefined && items.some(item => item.class === 'STAR' && folded(item.relation_name ?? alias) === alias)) return
@@ -54,7 +52,7 @@ function addKey(query: Node, hasField: boolean): void {
     }
     const key = hasField || tables.length > 1 ? column(aliasOf(table), 'key') : column('key')
     // A list of names renames columns by their place. Otherwise the key comes first, so that a union has it in one place.
-    if (nodes.some(node => 'aliases' in node || (node.column_name_alias !== undefined && readsTopic(node)))) items.push(key)
+    if (nodes.some(node => 'aliases' in node || (node.column_name_alias !== undefined && flowing.has(node)))) items.push(key)
     else items.unshift(key)
   }
   for (const select of selectsOf(query)) addTo(select)

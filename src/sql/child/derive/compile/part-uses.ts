@@ -1,192 +1,84 @@
 /**
- * Decides whether the expressions of a query get a recursive or empty part as bytes or as JSON (ADR 24). Parts are followed by name, so a
- * name has the same meaning in all subqueries. That can only make a part seem to have more uses than it has.
+ * Expressions get a recursive or empty part as JSON, unless the query takes its bytes right at its name, as in `md5(child)` (ADR 24). A query
+ * that would hash or compare the JSON where it may mean the bytes is refused.
  */
-import { groupKind } from '../../../../../storage/values/value-fields.ts'
-import type { QuerySource } from '../../../derive/calls.ts'
-import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import type { UsedField } from '../../../derive/plan.ts'
 import type { SqlError } from '../../../errors.ts'
 import { folded } from '../../../sql-text.ts'
-import { aliasOf, itemsOf, leadingItemsOf, literalOf, nameOf, namesIn, nodesOf, refusal, selectsOf } from '../tree.ts'
+import { isCast, typeOf } from '../bound-plan.ts'
+import type { Application, PlanNode } from '../bound-plan.ts'
+import { argumentsOf, call, cast, castTypeOf, itemsOf, nameOf, nodesOf, refusal, selectsOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
-import { itemOf } from '../typed-fields.ts'
-import { isLambda, parametersIn } from './text-syntax.ts'
+import type { Output } from './outputs.ts'
+import { replace, testedBy } from './text-syntax.ts'
 
-const COMPARES = /^(compare_\w+|any|nullif|(list|array|struct)_(contains|has\w*|position|indexof)|map_contains_(entry|value)|&&|@>|<@)$/
-const TAKES_BYTES = /^(hash|md5\w*|sha\d+|(to_)?(hex|base64)|decode|octet_length|typeof|create_sort_key)$/
-const IGNORES_PARTS = /^(operator_is(_not)?_null|exists|array_length|cardinality|map_(keys|contains))$/
-const CARRIES =
-  /^(scalar|first|last|any_value|mode|(arg_)?(min|max)|operator_(coalesce|try)|case_expr|if|greatest|least|row|un(nest|list)|(list|array|map|struct|union)(?!_(to_|string_agg))(_\w+)?|element_at|flatten|apply|filter)$/
-const BYTES_TYPE = /"(blob|bytea|(var)?binary|bit(string)?)"/i
-/** Stands for the result of an operation on the JSON of a part. */
-const computed: UsedField = { name: '', type: 'string' }
+/** What a query needs of the parts in a field. A `copy` is printed from the message, whichever form expressions get. */
+export type Form = 'json' | 'bytes' | 'presence' | 'copy'
 
-export class PartUses {
-  /** With `isDecoded` false on the parts that expressions get as bytes. */
-  readonly sources: readonly QuerySource[]
-  /** By name: the parts, and the fields around parts, that a column, member or parameter may have as its value. */
-  readonly #held = new Map<string, Set<UsedField>>()
-  /** The same for the columns that the outermost SELECT computes. Those without an alias have the empty name. */
-  readonly #results = new Map<string, UsedField[]>()
-  readonly #uses = { bytes: new Set<UsedField>(), json: new Set<UsedField>(), selected: new Set<UsedField>() }
-  #known = 0
+const TAKES_BYTES = /^(hash|md5\w*|sha\d+|(to_)?(hex|base64)|decode|octet_length|typeof|create_sort_key)$/i
+const COMBINES = /^(COMPARE_\w+|LOGICAL_\w+_JOIN|[^\w-]+|((list|array)_)?(contains|has\w*|position|indexof))$/
 
-  /** A part that is neither used nor selected stays bytes, which need no decoding. Throws SqlError. */
-  constructor(query: Node, sources: readonly QuerySource[]) {
-    const holders = sources.flatMap(({ fields }) => holdersIn(fields))
-    for (const field of holders) this.#define(field.name, [field])
-    for (let known = 0; known < this.#known;) {
-      known = this.#known
-      for (const node of nodesOf(query)) if (node.class === undefined) this.#visit(node)
-    }
-    const selects = holders.length === 0 ? [] : selectsOf(query)
-    for (const item of selects.flatMap(itemsOf)) this.#select(item)
-    if (selects.some(({ select_list: items = [] }) => items.some(item => item.class === 'STAR'))) this.#take(holders, 'selected')
-    const { bytes, json, selected } = this.#uses
-    if (bytes.values().some(part => json.has(part))) throw needsBothForms()
-    const typed = (field: UsedField): UsedField => {
-      if (typeof field.type === 'object') return { ...field, type: field.type.map(typed) }
-      return field.isDecoded === true ? { ...field, isDecoded: json.has(field) || (selected.has(field) && !bytes.has(field)) } : field
-    }
-    this.sources = sources.map(source => ({ ...source, fields: source.fields.map(typed) }))
-  }
-
-  /** Whether a result column may have a part, or JSON that is computed from one. */
-  reaches(column: string): boolean {
-    return (this.#results.get(/\W/.test(column) ? '' : folded(column)) ?? this.#named(column)).length > 0
-  }
-
-  /** Whether a result column that the outermost SELECT only names may have a part as bytes. */
-  passesBytes(column: string): boolean {
-    return !this.#results.has(folded(column)) && this.#named(column).some(field => partsIn(field).some(part => this.#uses.bytes.has(part)))
-  }
-
-  #named(name: string): UsedField[] {
-    return [...(this.#held.get(folded(name)) ?? [])]
-  }
-
-  #define(name: string, value: readonly UsedField[]): void {
-    const held = new Set([...this.#named(name), ...value])
-    this.#known += held.size - this.#named(name).length
-    this.#held.set(folded(name), held)
-  }
-
-  #take(value: readonly UsedField[], form: 'bytes' | 'json' | 'selected'): UsedField[] {
-    for (const part of value.flatMap(partsIn)) this.#uses[form].add(part)
-    return form === 'json' && value.length > 0 ? [computed] : []
-  }
-
-  /** Notes the uses in a query or a table, and the names that it gives to values. */
-  #visit(node: Node): void {
-    if (node.using_columns?.some(name => this.#named(name).some(isPart)) === true) throw needsForm()
-    const values = operandsOf(node).flatMap(operand => this.#valueOf(operand))
-    const [inner, names] = [node.subquery?.node ?? (node['query_node'] as Node | undefined), node.column_name_alias]
-    for (const item of itemsOf(node)) if (item.alias !== undefined) this.#define(item.alias, this.#valueOf(item))
-    for (const { key, value } of node.select_list?.flatMap(item => item.rename_list ?? []) ?? [])
-      this.#define(value, this.#named(key.column))
-    if (node.type === 'SET_OPERATION_NODE') this.#rename(node, leadingItemsOf(node).map(nameOf))
-    else if (inner !== undefined && node.function === undefined)
-      this.#rename(inner, names ?? (node['aliases'] as string[] | undefined) ?? [])
-    if (node.function !== undefined || inner?.from_table?.type === 'EXPRESSION_LIST')
-      for (const name of names ?? [aliasOf(node)]) this.#define(name, values)
-  }
-
-  #rename(query: Node, names: readonly string[]): void {
-    for (const items of selectsOf(query).map(leadingItemsOf))
-      for (const [at, name] of names.slice(0, items.length).entries()) this.#define(name, this.#valueOf(items[at]!))
-  }
-
-  /** A plain name is usually copied, whatever its form. */
-  #select(item: Node): void {
-    const [name, value] = [nameOf(item), this.#valueOf(item)]
-    const isPlain = item.column_names !== undefined || /^un(nest|list)$/i.test(item.function_name ?? '')
-    if (/^(key|value)$/.test(name) && value.some(isPart)) this.#take(value, 'bytes')
-    else if (isPlain) this.#take(value, 'selected')
-    else this.#results.set(name, [...(this.#results.get(name) ?? []), ...this.#take(value, 'json')])
-  }
-
-  /** The member of a part is taken from its JSON. */
-  #member(value: readonly UsedField[], name: string): UsedField[] {
-    return [
-      ...this.#take(
-        value.map(innermost).filter(one => typeof one.type === 'string'),
-        'json',
-      ),
-      ...this.#named(name),
-    ]
-  }
-
-  /** Notes the uses in an expression, and returns the fields that its value may have. */
-  #valueOf(node: Node): UsedField[] {
-    if (isLambda(node)) return this.#valueOf(node['expr'] as Node)
-    // In `child.hex()`, the first argument is in the name of the function.
-    const value = namesIn([node]).flatMap(names => names.reduce<UsedField[]>((outer, name) => this.#member(outer, name), []))
-    const [operands, kind] = [operandsOf(node), folded(node.function_name ?? ((node['subquery_type'] ?? node.type) as string))]
-    for (const operand of operands) {
-      if (isLambda(operand)) for (const name of parametersIn([operand])) this.#define(name, value)
-      if (isLambda(operand) && /transform|apply/.test(kind)) value.length = 0
-      value.push(...this.#valueOf(operand))
-    }
-    if (value.length === 0 || node.column_names !== undefined) return value
-    if (node.class === 'STAR') return []
-    for (const { name } of (node['arguments'] ?? []) as { name?: string }[]) if (name !== undefined) this.#define(name, value)
-    const texts = operands.map(literalOf).flatMap(literal => (literal?.kind === 'STRING' ? (literal.text ?? '') : []))
-    if (/^(struct|array)_extract$/.test(kind) && texts.length > 0 && !value.some(isMap)) return this.#member(value, texts[0]!)
-    if (IGNORES_PARTS.test(kind)) return []
-    if (/^len(gth)?$/.test(kind)) return this.#take(value.filter(isPart), 'json')
-    if (TAKES_BYTES.test(kind) || BYTES_TYPE.test(JSON.stringify(node['type_expr'] ?? null))) return this.#take(value, 'bytes')
-    if (!COMPARES.test(kind) && kind !== '||') return CARRIES.test(kind) ? value : this.#take(value, 'json')
-    // Only a constant text tells which form a comparison or a concatenation means.
-    if (value.every(one => one === computed)) return []
-    if (texts.length < operands.length - 1) throw needsForm()
-    for (const text of texts) this.#take(value, kind === '||' || text.startsWith('{') ? 'json' : 'bytes')
-    return kind === 'nullif' ? value : []
-  }
+/** Returns the operands of these nodes that need no JSON. */
+export function formsIn(nodes: readonly Node[]): Map<Node, Form> {
+  const as = (form: Form, operands: readonly Node[]) => operands.map(operand => [operand, form] as const)
+  return new Map([...as('presence', nodes.flatMap(testedBy)), ...as('bytes', nodes.flatMap(takenAsBytesBy))])
 }
 
-export function needsBothForms(): SqlError {
+/** Returns a function that sets `isDecoded` on the parts in a field. One that is only tested stays bytes, which need no decoding. Throws SqlError. */
+export function withForms(fieldsAs: (form: Form) => readonly UsedField[]): (field: UsedField) => UsedField {
+  const partsAs = (form: Form): Set<object> => new Set(nodesOf(fieldsAs(form)).filter(field => field['isDecoded'] === true))
+  const [json, bytes, copied] = [partsAs('json'), partsAs('bytes'), partsAs('copy')]
+  if (bytes.values().some(part => json.has(part))) throw needsCast()
+  const typed = (field: UsedField): UsedField => {
+    if (typeof field.type === 'object') return { ...field, type: field.type.map(typed) }
+    return field.isDecoded === true ? { ...field, isDecoded: json.has(field) || (copied.has(field) && !bytes.has(field)) } : field
+  }
+  return typed
+}
+
+/** For a query whose expressions get a part as JSON. A plan does not tell that from other JSON, so any counts. Throws SqlError. */
+export async function checkJsonUses(
+  query: Node,
+  outputs: readonly Output[],
+  applicationsOf: (query: Node) => Promise<readonly Application[] | null>,
+): Promise<void> {
+  const isPrinted = (part: string): boolean =>
+    selectsOf(query).every(one => itemsOf(one).some(item => nameOf(item) === part && prints(item)))
+  if (outputs.some(({ name, type }) => /^(key|value)$/i.test(name) && type.alias === 'JSON' && !isPrinted(folded(name)))) throw needsCast()
+  // Nor does a plan tell the casts of the query from those that DuckDB adds, so a function hides the former.
+  const marked = structuredClone(query)
+  for (const operand of [...nodesOf(marked)].flatMap(takenAsBytesBy).filter(prints))
+    replace(operand, call('lower', cast({ ...operand }, 'VARCHAR')))
+  if ((await applicationsOf(marked))?.some(takesJsonForBytes) !== false) throw needsCast()
+}
+
+function takesJsonForBytes(applied: Application): boolean {
+  const given = applied.operands.map((one): PlanNode => (one.type === 'OPERATOR_CAST' && !isCast(applied) ? one.children![0]! : one))
+  if (!given.some(one => nodesOf(typeOf(one)).some(({ alias }) => alias === 'JSON'))) return false
+  if (isCast(applied)) return applied.result!.id !== 'VARIANT' && isBytesType(applied.result) && !isBytesType(typeOf(given[0]!))
+  // The empty text is no JSON, but the bytes of an empty message.
+  const hasBytes = given.some(one => typeOf(one).id === 'BLOB' || nodesOf(one).some(({ value }) => value === ''))
+  return TAKES_BYTES.test(applied.name) || (hasBytes && COMBINES.test(applied.name))
+}
+
+function takenAsBytesBy(node: Node): Node[] {
+  if (node.class === 'CAST') return isBytesType(node['type_expr']) ? [node['child'] as Node] : []
+  return TAKES_BYTES.test(node.function_name ?? '') ? argumentsOf(node) : []
+}
+
+/** Whether a type of the syntax or of a plan has bytes, also within a list or a struct. */
+function isBytesType(type: unknown): boolean {
+  return /"(blob|bytea|(var)?binary|bit(string)?)"/i.test(JSON.stringify(type))
+}
+
+/** Whether an expression asks for JSON or its text. The parser takes `->` for a lambda. */
+function prints(node: Node): boolean {
+  return node.class === 'CAST' ? /^(JSON|VARCHAR)$/.test(castTypeOf(node)) : /json|^LAMBDA$/i.test(node.function_name ?? node.type ?? '')
+}
+
+function needsCast(): SqlError {
   return refusal(
-    'a recursive part that is used both as bytes and as JSON',
-    'Cast it to JSON text where its bytes are used, as in md5(child::VARCHAR) or to_base64(encode(child::VARCHAR)).',
+    'a use of a recursive part that could mean its bytes or its JSON, or that needs both',
+    'For JSON, cast the expression to text, as in md5(kids[1]::VARCHAR). For bytes, cast the field wherever it is used: child::BLOB or kids::BLOB[].',
   )
-}
-
-function needsForm(): SqlError {
-  return refusal(
-    'a comparison or concatenation of a recursive part that could mean its bytes or its JSON',
-    'Cast the part: child::BLOB is its bytes, and child::VARCHAR its JSON.',
-  )
-}
-
-function isPart({ isDecoded }: UsedField): boolean {
-  return isDecoded === true
-}
-
-function isMap({ type }: UsedField): boolean {
-  return typeof type === 'object' && groupKind(type) === 'map'
-}
-
-/** Looks through lists and maps. */
-function innermost(field: UsedField): UsedField {
-  return typeof field.type === 'object' && groupKind(field.type) !== 'struct' ? innermost(itemOf(field.type)) : field
-}
-
-function partsIn(field: UsedField): UsedField[] {
-  return typeof field.type === 'object' ? field.type.flatMap(partsIn) : [field].filter(isPart)
-}
-
-/** Returns the fields at all levels that are parts or have some. */
-function holdersIn(fields: readonly UsedField[]): UsedField[] {
-  return fields.flatMap(field => {
-    const { type } = innermost(field)
-    return hasDecodedFields([field]) ? [field, ...(typeof type === 'object' ? holdersIn(type) : [])] : []
-  })
-}
-
-/** Returns the outermost expressions within a node. Of the subquery of an expression, these are the items. */
-function operandsOf(node: Node): Node[] {
-  const subquery = node.class === undefined ? undefined : node.subquery
-  const inner = nodesOf(node, one => one === node || (one.class === undefined && one !== subquery))
-  return [...inner.filter(one => one !== node && one.class !== undefined), ...nodesOf(subquery).flatMap(itemsOf)]
 }

@@ -11,6 +11,8 @@ import { folded } from '../../../sql-text.ts'
 import { computed, elementOf, fieldPathOf, fieldsOf, isOneField, kindOf, memberOf } from './origins.ts'
 import type { Origin, Passed } from './origins.ts'
 import { isPart } from './outputs.ts'
+import { formsIn } from './part-uses.ts'
+import type { Form } from './part-uses.ts'
 import { ownColumns } from '../relations.ts'
 import { along, presence } from './source-use.ts'
 import type { SourceUse } from './source-use.ts'
@@ -31,7 +33,7 @@ import {
 import { unnestBeside, unnestColumnsOf, unnestedBy, unquoted } from './text-syntax.ts'
 import type { TextOperand } from './text-syntax.ts'
 import { aliasOf, argumentsOf, call, cast, changedIn, column as columnNode, joinsIn, namesIn, nodesOf, tablesIn, text } from '../tree.ts'
-import type { Node } from '../tree.ts'
+import type { Cte, Flow, Node } from '../tree.ts'
 
 /** A relation whose rows come from sources. */
 interface Relation {
@@ -47,9 +49,6 @@ interface Relation {
 
 /** The tables of a FROM, by their aliases in lower case. A table whose columns are all computed has no relation. */
 type Scope = readonly { readonly alias: string; relation: Relation | null }[]
-
-/** Null for a common table expression that reads no source. */
-type Ctes = ReadonlyMap<string, Relation | null>
 
 /** Functions that are known to return a list. */
 const LISTS =
@@ -73,8 +72,7 @@ export interface Unknown {
 export interface PassedParts {
   readonly uses: readonly SourceUse[]
   readonly access: Access
-  /** Returns -1 for a table that is no source. */
-  readonly sourceOf: (table: Node) => number
+  readonly flow: Flow
   readonly unnests: (node: Node) => boolean
 }
 
@@ -103,27 +101,30 @@ export class PassedFields {
   /** The indexes in `texts`, by the JSON of their entries. */
   readonly #textIndexes = new Map<string, number>()
   readonly #parts: PassedParts
-  readonly #used: string[][][]
+  readonly #ctes = new Map<Cte, Relation | null>()
+  readonly #reads: { readonly source: number; readonly path: readonly string[]; readonly form: Form }[] = []
   /** By source: the `FieldPath` of each object that a star stands for, as JSON. */
   readonly #stars: Set<string>[]
 
   constructor(query: Node, parts: PassedParts) {
     this.#parts = parts
     this.copies = parts.uses.map(() => [])
-    this.#used = parts.uses.map(() => [])
     this.#stars = parts.uses.map(() => new Set())
     this.texts = parts.uses.map(() => [])
-    for (const [member, column] of (this.#query(query, new Map())?.columns ?? []).entries())
+    for (const [member, column] of (this.#query(query)?.columns ?? []).entries())
       for (const [source, origins] of Map.groupBy(column.origins, origin => origin.source)) {
         const { name } = column
         // A string or a number in the column `value` is written raw, not as JSON, so only a nested field can be copied there.
-        if (isPart(name) && (folded(name) !== 'value' || kindOf(origins[0]!) === undefined)) this.#read({ name, origins }, [])
+        const isRaw = origins.every(origin => kindOf(origin) === undefined)
+        if (isPart(name) && (folded(name) !== 'value' || kindOf(origins[0]!) === undefined))
+          this.#read({ name, origins }, [], isRaw ? 'bytes' : 'json')
         else if (!isOneField(origins)) this.#use({ name, origins })
         else {
           const field = fieldPathOf(origins[0]!)
           const kept = origins.every(({ isNamed }) => isNamed) ? {} : parts.uses[source]!.keptAt(field.path)
           this.copies[source]!.push({ name, member, ...field, ...kept })
           for (const { item } of origins) this.items.add(item)
+          this.#read({ name, origins }, [], 'copy')
         }
       }
   }
@@ -132,9 +133,10 @@ export class PassedFields {
     return this.#textIndexes.size > 0
   }
 
-  /** The columns of a source that expressions use. */
-  usedOf(source: number): ValueField[] {
-    const paths = this.#used[source]!.map(path => path.map(folded))
+  /** The columns of a source that expressions use, or that the query needs in one form. */
+  usedOf(source: number, form?: Form): ValueField[] {
+    const reads = this.#reads.filter(read => read.source === source && (form === undefined ? read.form !== 'copy' : read.form === form))
+    const paths = reads.map(({ path }) => path.map(folded))
     return along(paths, this.#parts.uses[source]!.fields)
   }
 
@@ -146,8 +148,9 @@ export class PassedFields {
   }
 
   /** Marks the fields behind a column as used by an expression. `below` is the path of the nested field that is used. */
-  #read({ origins }: Passed, below: readonly string[]): void {
-    for (const { source, path } of origins) if (path.length > 0) this.#used[source]!.push([...path.map(({ name }) => name), ...below])
+  #read({ origins }: Passed, below: readonly string[], form: Form = 'json'): void {
+    for (const { source, path } of origins)
+      if (path.length > 0) this.#reads.push({ source, path: [...path.map(({ name }) => name), ...below], form })
   }
 
   /** Stops copying a column: marks the fields behind it as used, and returns it as a computed one. */
@@ -159,12 +162,10 @@ export class PassedFields {
     )
   }
 
-  #query(query: Node, outer: Ctes): Relation | null {
-    let ctes = outer
-    for (const { key, value } of query.cte_map?.map ?? [])
-      ctes = new Map(ctes).set(folded(key), this.#renamed(this.#query(value.query_node, ctes), value.aliases))
-    if (query.type === 'SELECT_NODE') return this.#select(query, ctes)
-    const parts = (query.children ?? []).flatMap(child => this.#query(child, ctes) ?? [])
+  #query(query: Node): Relation | null {
+    for (const { value } of query.cte_map?.map ?? []) this.#ctes.set(value, this.#renamed(this.#query(value.query_node), value.aliases))
+    if (query.type === 'SELECT_NODE') return this.#select(query)
+    const parts = (query.children ?? []).flatMap(child => this.#query(child) ?? [])
     const isByName = String(query['setop_type']).endsWith('BY_NAME')
     return parts.length === 0 ? null : parts.reduce((a, b) => (isByName ? this.#unitedByName(a, b) : this.#united(a, b)))
   }
@@ -201,22 +202,21 @@ export class PassedFields {
     return columns.map(column => (seen.size < seen.add(folded(column.name)).size ? column : { ...this.#use(column), name: '' }))
   }
 
-  #table(table: Node, ctes: Ctes): Relation | null {
-    if (table.type === 'SUBQUERY') return this.#renamed(this.#query(table.subquery!.node, ctes), table.column_name_alias)
+  #table(table: Node): Relation | null {
+    if (table.type === 'SUBQUERY') return this.#renamed(this.#query(table.subquery!.node), table.column_name_alias)
     if (table.type !== 'BASE_TABLE') return null
-    const path = table.qualified_name!.path!
-    const cte = path.length === 1 ? ctes.get(folded(path[0]!)) : undefined
-    if (cte !== undefined) return this.#renamed(cte, table.column_name_alias)
-    const source = this.#parts.sourceOf(table)
+    const cte = this.#parts.flow.ctes.get(table)
+    if (cte !== undefined) return this.#renamed(this.#ctes.get(cte) ?? null, table.column_name_alias)
+    const source = this.#parts.uses.findIndex(one => one.isNamedBy(table))
     const use = this.#parts.uses[source]
     if (use === undefined) return null
     const fields = use.fields.map(field => ({ name: field.name, origins: [{ source, path: [field], isNamed: false }] }))
     return { sources: [source], columns: [...ownColumns.map(({ name }) => computed(name, [source])), ...fields], hasMore: false, use }
   }
 
-  #select(select: Node, ctes: Ctes): Relation | null {
+  #select(select: Node): Relation | null {
     const tables = tablesIn(select.from_table!)
-    const scope: Scope = tables.map(table => ({ alias: folded(aliasOf(table)), relation: this.#table(table, ctes) }))
+    const scope: Scope = tables.map(table => ({ alias: folded(aliasOf(table)), relation: this.#table(table) }))
     const at = scope.findIndex(({ relation }) => relation !== null)
     if (at < 0) return null
     const [from, joins] = [scope[at]!.relation!, joinsIn(select.from_table!)]
@@ -291,6 +291,7 @@ export class PassedFields {
   /** Marks the fields that expressions name. A name may also be that of a select item, and may begin with the alias of a table. */
   #readNames(nodes: readonly Node[], scope: Scope, items: readonly Passed[]): void {
     const columns = [...scope.flatMap(({ relation }) => relation?.columns ?? []), ...items]
+    const forms = formsIn(nodes)
     const inLambdas = new Set(nodes.flatMap(node => (isLambda(node) ? boundIn(node) : [])))
     for (const node of nodes.filter(one => !inLambdas.has(one))) {
       if (node.column_names !== undefined) this.#noteUnknown(node.column_names, scope)
@@ -302,7 +303,9 @@ export class PassedFields {
         // The name of a table alone is its whole row.
         if (path.length === 1 && resolve(path, scope) === undefined) for (const column of table?.columns ?? []) this.#use(column)
         for (const [name, ...below] of table !== undefined && path.length > 1 ? [path, path.slice(1)] : [path])
-          for (const column of columns.filter(one => folded(one.name) === folded(name!))) this.#read(column, below)
+          for (const column of columns.filter(one => folded(one.name) === folded(name!)))
+            // A member that has no column is taken from the JSON of a part.
+            this.#read(column, below, memberAt(column, below) && node.column_names && forms.get(node))
       }
     }
   }

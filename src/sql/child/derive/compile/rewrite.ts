@@ -12,18 +12,14 @@ import { addPositions } from './joined-lists.ts'
 import type { Positioned } from './joined-lists.ts'
 import { keywords } from './functions.ts'
 import type { Functions } from './functions.ts'
-import { PartUses } from './part-uses.ts'
 import { PassedFields } from './passed-fields.ts'
 import type { Access } from './passed-fields.ts'
 import { passItem } from './passed-times.ts'
 import { resolveRecordNames } from './record-names.ts'
 import { SourceUse } from './source-use.ts'
 import { aliasOf, argumentsOf, call, changedBy, changedIn, column, conjunctsOf, integer, namesIn, nodesOf } from '../tree.ts'
-import { aliasesIn, nameOf, refusal, rowNumber, selectOf, selectsOf, text } from '../tree.ts'
-import type { Node } from '../tree.ts'
-
-/** Whether each visible common table expression flows, by its name in lower case. */
-type Ctes = ReadonlyMap<string, boolean>
+import { aliasesIn, flowOf, nameOf, refusal, rowNumber, selectOf, selectsOf, text } from '../tree.ts'
+import type { Flow, Node } from '../tree.ts'
 
 /** The tables of a FROM clause. */
 interface Tables extends Positioned {
@@ -45,7 +41,6 @@ export class Rewriter {
   /** The same, but an outer join does not count. */
   filters = false
   readonly passed: PassedFields
-  readonly parts: PartUses
   /** Parts of the record that the query names without a qualifier, which would be refused if messages had such a field. */
   readonly bare: readonly string[]
   /** Whether the only source has Debezium's envelopes, and truncates yield rows regardless of the query's conditions. */
@@ -66,6 +61,7 @@ export class Rewriter {
   readonly #last: (() => void)[] = []
   #names = 0
   readonly #root: Node
+  readonly #flow: Flow
 
   /** Throws SqlError. */
   constructor(query: Node, sources: readonly QuerySource[], functions: Functions, access: Access) {
@@ -73,10 +69,10 @@ export class Rewriter {
     const masked = new Set(nodesOf(query).flatMap(changedBy).map(folded))
     const spelled = new Set([...masked, ...namesIn([...nodesOf(query)]).flatMap(path => path.map(folded))])
     this.#functions = functions
-    this.parts = new PartUses(query, sources)
-    this.uses = this.parts.sources.map(source => new SourceUse(source, masked, spelled))
+    this.#flow = flowOf(query)
+    this.uses = sources.map(source => new SourceUse(source, masked, spelled))
     this.#checkExpressions(query)
-    if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
+    if (!this.#flows(query)) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
     this.bare = resolveRecordNames(query, this.uses)
     const tested = testedIn(query)
     const readsChanges = sources.length === 1 && (sources[0]!.hasEnvelopes ?? hasEnvelopes(sources[0]!.fields))
@@ -85,12 +81,7 @@ export class Rewriter {
     this.isBare = this.#isBare(query)
     this.passesValue = this.isBare && !spelled.has('value')
     if (this.isBare) for (const select of selectsOf(query)) select.select_list = [column('value')]
-    this.passed = new PassedFields(query, {
-      uses: this.uses,
-      access,
-      sourceOf: table => this.#sourceOf(table),
-      unnests: node => this.#unnests(node),
-    })
+    this.passed = new PassedFields(query, { uses: this.uses, access, flow: this.#flow, unnests: node => this.#unnests(node) })
   }
 
   /** Whether the query's column of this name is known to be that of the source. */
@@ -100,7 +91,7 @@ export class Rewriter {
 
   /** Throws SqlError. */
   rewrite(): Node {
-    const rewritten = this.#query(this.#root, new Map(), [])
+    const rewritten = this.#query(this.#root, [])
     for (const finish of this.#last) finish()
     return rewritten
   }
@@ -118,6 +109,7 @@ export class Rewriter {
           `${called || named}, which is no field and depends on more than the record`,
           'The time of the record is in the column timestamp.',
         )
+      if (node.class === 'SUBQUERY' && this.#flows(node)) throw refusal('a subquery that looks up rows of a topic', LOOKUP)
       if (node.class === 'PARAMETER') throw refusal('parameters', 'Write their values into the query.')
       if (node['sample'] !== undefined) throw refusal('a sample', 'Filter by md5_number of a field instead.')
     }
@@ -134,59 +126,42 @@ export class Rewriter {
     return isPlain && isOfTable && other === undefined && query.from_table?.type === 'BASE_TABLE'
   }
 
-  /** Whether any table below a node flows. */
-  #flows(node: Node, outer: Ctes): boolean {
-    const ctes = this.#withCtes(node, outer)
-    if (node.type === 'BASE_TABLE') return cteOf(node, ctes) ?? true
-    const isNested = ([name, child]: [string, unknown]): boolean => name !== 'cte_map' && typeof child === 'object' && child !== null
-    return Object.entries(node).some(entry => isNested(entry) && this.#flows(entry[1] as Node, ctes))
-  }
-
-  #withCtes(node: Node, outer: Ctes, visit?: (cte: { query_node: Node }, visible: Ctes) => void): Ctes {
-    let ctes = node.type === 'RECURSIVE_CTE_NODE' ? new Map(outer).set(folded(node.cte_name!), false) : outer
-    for (const { key, value } of node.cte_map?.map ?? []) {
-      const flows = this.#flows(value.query_node, ctes)
-      if (flows) visit?.(value, ctes)
-      if (flows && 'aliases' in value) this.#kept.clear()
-      ctes = new Map(ctes).set(folded(key), flows)
-    }
-    return ctes
+  #flows(node: Node): boolean {
+    return this.#flow.flowing.has(node)
   }
 
   /** Rewrites a query that flows. `branches`: its places in the unions around it. */
-  #query(query: Node, outer: Ctes, branches: readonly number[]): Node {
+  #query(query: Node, branches: readonly number[]): Node {
     const [modifier] = query.modifiers ?? []
     if (modifier !== undefined) throw refusal(modifierNames[modifier.type!] ?? 'LIMIT or OFFSET', STATELESS)
     if (query.type === 'RECURSIVE_CTE_NODE') throw refusal('a recursion over a topic', STATELESS)
-    // Rewriting renames the source tables in the common table expressions, but whether these flow stays the same.
-    const ctes = this.#withCtes(query, outer, (cte, visible) => void (cte.query_node = this.#query(cte.query_node, visible, [])))
-    if (query.type === 'SELECT_NODE') return this.#select(query, ctes, branches)
+    for (const { value: cte } of query.cte_map?.map ?? []) if (this.#flows(cte.query_node)) cte.query_node = this.#query(cte.query_node, [])
+    if (query.type === 'SELECT_NODE') return this.#select(query, branches)
     const kind = String(query['setop_type'])
     if (!kind.startsWith('UNION')) throw refusal(kind, STATELESS)
     if (query['setop_all'] !== true) throw refusal('UNION without ALL, which removes equal rows', 'Write UNION ALL.')
     query.children = query.children!.map((child, index) => {
-      if (!this.#flows(child, ctes)) throw refusal('a part of a UNION that reads no topic', STATELESS)
-      return this.#query(child, ctes, [...branches, index])
+      if (!this.#flows(child)) throw refusal('a part of a UNION that reads no topic', STATELESS)
+      return this.#query(child, [...branches, index])
     })
     return query
   }
 
-  #select(select: Node, ctes: Ctes, branches: readonly number[]): Node {
+  #select(select: Node, branches: readonly number[]): Node {
     const { select_list: items = [], from_table: from, where_clause: where } = select
     for (const [clause, name] of Object.entries(clauseNames)) if (select[clause] !== undefined) throw refusal(name, STATELESS)
     if (select['aggregate_handling'] !== 'STANDARD_HANDLING') throw refusal('GROUP BY', STATELESS)
-    if (this.#flows({ items, where }, ctes)) throw refusal('a subquery that looks up rows of a topic', LOOKUP)
     // Aggregates in subqueries are over lists or VALUES.
     const expressions = [...nodesOf({ items, where }, node => node.class !== 'SUBQUERY')]
     for (const node of expressions) this.#checkItem(node, items)
     const aliases = items.flatMap(item => item.alias ?? (nameOf(item) === 'key' ? 'key' : [])).map(folded)
     const twice = aliases.find((name, at) => aliases.indexOf(name) < at)
     if (twice !== undefined) throw refusal(`two columns with the name ${twice}`, 'Rename one.')
-    const isApart = (node: Node): boolean => node.type === 'SUBQUERY' && node.class === undefined && this.#flows(node, ctes)
+    const isApart = (node: Node): boolean => node.type === 'SUBQUERY' && this.#flows(node)
     const parts = [...nodesOf({ items, where, from }, node => !isApart(node))]
     const names = namesIn(parts)
     const tables: Tables = { flowing: null, positions: [], added: [] }
-    this.#table(from!, ctes, tables)
+    this.#table(from!, tables)
     const { alias, use } = tables.flowing!
     for (const path of names) this.#name(path, alias, use)
     if (parts.some(node => node.class === 'STAR' && folded(node.relation_name ?? '') === folded(alias) && !items.includes(node)))
@@ -214,18 +189,10 @@ export class Rewriter {
 
   #noteKept(part: string, { select_list: items = [], from_table: from }: Node, { flowing }: Tables, isInUnion: boolean): void {
     const { alias, use } = flowing!
-    const isKept = (item: Node): boolean =>
-      nameOf(item) === part && [part, `${folded(alias)}.${part}`].includes(folded(item.column_names?.join('.') ?? ''))
-    const [at, starAt] = [items.findIndex(isKept), items.findIndex(item => item.class === 'STAR')]
-    const star = items[starAt]
-    const isInStar =
-      use === undefined &&
-      from!.type !== 'JOIN' &&
-      star !== undefined &&
-      folded(star.relation_name ?? alias) === folded(alias) &&
-      !changedBy(star).some(name => folded(name) === part) &&
-      star.rename_list === undefined &&
-      !items.map(nameOf).includes(part)
+    const at = items.findIndex(item => item.class !== 'STAR' && passes(item, part, alias))
+    const starAt = items.findIndex(item => item.class === 'STAR')
+    const isPlain = use === undefined && from!.type !== 'JOIN' && !items.map(nameOf).includes(part)
+    const isInStar = isPlain && starAt >= 0 && items[starAt]!.rename_list === undefined && passes(items[starAt]!, part, alias)
     if (isInUnion) this.#kept.get(part)!.add(at)
     if (isInUnion ? at < 0 || (starAt >= 0 && starAt < at) : at < 0 && !isInStar) this.#kept.delete(part)
   }
@@ -285,9 +252,9 @@ export class Rewriter {
   }
 
   /** Returns whether the table flows. */
-  #table(table: Node, ctes: Ctes, tables: Tables): boolean {
-    if (table.type === 'JOIN') return this.#join(table, ctes, tables)
-    if (!this.#flows(table, ctes)) {
+  #table(table: Node, tables: Tables): boolean {
+    if (table.type === 'JOIN') return this.#join(table, tables)
+    if (!this.#flows(table)) {
       addPositions(table, tables, { unnests: node => this.#unnests(node), nextName: () => `${hiddenPrefix}${this.#names++}` })
       return false
     }
@@ -295,41 +262,35 @@ export class Rewriter {
     if (table.type !== 'SUBQUERY' && table.type !== 'BASE_TABLE')
       throw refusal(table.type === 'PIVOT' ? 'PIVOT or UNPIVOT' : 'this FROM', STATELESS)
     if (table['at_clause'] !== undefined) throw refusal('AT', 'It reads the records of its sources, not versions of their tables.')
-    const alias = aliasOf(table)
+    const [alias, cte] = [aliasOf(table), this.#flow.ctes.get(table)]
     tables.flowing = { alias }
-    if (table.column_name_alias !== undefined) this.#kept.clear()
-    if (table.type === 'SUBQUERY') table.subquery!.node = this.#query(table.subquery!.node, ctes, [])
-    else if (cteOf(table, ctes) === undefined) {
+    if ((table.column_name_alias ?? cte?.aliases) !== undefined) this.#kept.clear()
+    if (table.type === 'SUBQUERY') table.subquery!.node = this.#query(table.subquery!.node, [])
+    else if (cte === undefined) {
       if (table.column_name_alias !== undefined)
         throw refusal('other names for the columns of a topic in its FROM', 'Write AS in the SELECT.')
-      const index = this.#sourceOf(table)
+      const index = this.uses.findIndex(use => use.isNamedBy(table))
       const name = sourceName(index)
       Object.assign(table, { alias, table_name: name, schema_name: '', catalog_name: '', qualified_name: { path: [name] } })
       tables.flowing = { alias, use: this.uses[index]! }
     }
-    const read = tables.flowing.use ?? (table.type === 'SUBQUERY' ? table : folded(table.qualified_name!.path!.join()))
+    const read = tables.flowing.use ?? cte ?? table
     this.multiplies ||= this.#seen.has(read)
     this.#seen.add(read)
     return true
   }
 
-  #join(join: Node, ctes: Ctes, tables: Tables): boolean {
+  #join(join: Node, tables: Tables): boolean {
     const { join_type: kind = '', ref_type: how = '' } = join
     if (how !== 'REGULAR' && how !== 'CROSS') throw refusal(`a ${how} JOIN`, 'Join with ON or USING.')
-    if (this.#flows({ condition: join['condition'] }, ctes)) throw refusal('a subquery that looks up rows of a topic', LOOKUP)
     const matched: Tables = kind === 'SEMI' || kind === 'ANTI' ? { flowing: null, positions: [], added: [] } : tables
-    const [left, right] = [this.#table(join.left!, ctes, tables), this.#table(join.right!, ctes, matched)]
+    const [left, right] = [this.#table(join.left!, tables), this.#table(join.right!, matched)]
     if (left && right) throw refusal('a join of topics', LOOKUP)
     const keepsOthers = (left && !['INNER', 'LEFT', 'SEMI', 'ANTI'].includes(kind)) || (right && !['INNER', 'RIGHT'].includes(kind))
     if (keepsOthers) throw refusal('a join that yields rows without a record', 'Put the topic on the left of an inner or a LEFT JOIN.')
     this.multiplies ||= matched === tables
     this.filters ||= (left && kind !== 'LEFT') || (right && kind !== 'RIGHT')
     return left || right
-  }
-
-  #sourceOf(table: Node): number {
-    const path = table.qualified_name!.path!.join('\0')
-    return this.parts.sources.findIndex(({ paths }) => paths.some(other => other.join('\0') === path))
   }
 }
 
@@ -343,13 +304,13 @@ function testedIn(query: Node): Set<string> {
 
 /** Whether it is a SELECT straight from a source, whose rows have the field `op` as it is. */
 function keepsOp({ select_list: items = [], from_table: from, cte_map: ctes }: Node): boolean {
-  if (from?.type !== 'BASE_TABLE' || ctes?.map !== undefined) return false
-  const table = folded(aliasOf(from))
-  return items.some(item =>
-    item.class === 'STAR'
-      ? folded(item.relation_name ?? table) === table && !changedBy(item).map(folded).includes('op')
-      : ['op', `${table}.op`].includes(folded(item.column_names?.join('.') ?? '')) && folded(item.alias ?? 'op') === 'op',
-  )
+  return from?.type === 'BASE_TABLE' && ctes?.map === undefined && items.some(item => passes(item, 'op', aliasOf(from)))
+}
+
+/** Whether an item of a SELECT passes a column of the table `alias` on under its name, if the table has it. */
+function passes(item: Node, name: string, alias: string): boolean {
+  if (item.class === 'STAR') return folded(item.relation_name ?? alias) === folded(alias) && !changedBy(item).map(folded).includes(name)
+  return nameOf(item) === name && [name, `${folded(alias)}.${name}`].includes(folded(item.column_names?.join('.') ?? ''))
 }
 
 /** Whether a query has `value IS NULL` as a condition of its own. */
@@ -378,10 +339,4 @@ function passTruncates(select: Node): void {
   const children = conjunctsOf(select['where_clause'] as Node | undefined).map(either)
   if (children.length > 0)
     select['where_clause'] = children.length === 1 ? children[0] : { class: 'CONJUNCTION', type: 'CONJUNCTION_AND', children }
-}
-
-/** Whether the common table expression that a table names flows; undefined if it names none. */
-function cteOf(table: Node, ctes: Ctes): boolean | undefined {
-  const path = table.qualified_name?.path?.map(folded) ?? []
-  return path.length === 1 || (path.length === 2 && path[0] === 'recurring') ? ctes.get(path.at(-1)!) : undefined
 }

@@ -12,7 +12,10 @@ import { isFurther, itemOf, withItem, writtenName } from '../typed-fields.ts'
 /** Returns a function that makes a SELECT read the sources with these types. */
 export function withSourceTypes(shapes: readonly SourceShape[], sources: readonly QuerySource[]): (select: string) => string {
   const relations = shapes.flatMap(({ fields, named = fields }, at) => {
-    const casts = tableFields(withJsonAt(sources[at]!.maps ?? [], named, 0)).flatMap(field => {
+    const maps = new Set(sources[at]!.maps?.map(path => JSON.stringify(path)))
+    const isMap = (path: readonly ValueField[]): boolean =>
+      !path.some(isFurther) && maps.has(JSON.stringify(path.map((field, depth) => writtenName(field, depth === 0))))
+    const casts = tableFields(withSqlTypes(named, path => (isMap(path) ? 'JSON' : path.at(-1)!.sqlType))).flatMap(field => {
       const name = identifier(field.name)
       const value = typedValue(field, name)
       return value === name ? [] : `${value} AS ${name}`
@@ -22,16 +25,16 @@ export function withSourceTypes(shapes: readonly SourceShape[], sources: readonl
   return select => (relations.length === 0 ? select : `SELECT * FROM (WITH ${relations.join(', ')} SELECT * FROM (${select}))`)
 }
 
-/** `paths` have the producer's names. */
-function withJsonAt(paths: readonly (readonly string[])[], fields: readonly ValueField[], depth: number): ValueField[] {
-  return fields.map(field => {
-    const below = isFurther(field) ? [] : paths.filter(path => path[depth] === writtenName(field, depth === 0))
-    const inside = (one: ValueField): ValueField => {
-      if (typeof one.type === 'string' || groupKind(one.type) === 'map') return one
-      return groupKind(one.type) === 'list'
-        ? withItem(one, inside(itemOf(one.type)))
-        : { ...one, type: withJsonAt(below, one.type, depth + 1) }
-    }
-    return below.some(path => path.length === depth + 1) ? { ...field, sqlType: 'JSON' } : below.length === 0 ? field : inside(field)
-  })
+/** Gives each field, also in structs and lists, the SQL type for its path. */
+export function withSqlTypes(
+  fields: readonly ValueField[],
+  typeAt: (path: readonly ValueField[]) => ValueField['sqlType'],
+): readonly ValueField[] {
+  const typed = (field: ValueField, path: readonly ValueField[]): ValueField => {
+    const { type } = field
+    if (typeof type === 'string' || groupKind(type) === 'map') return field
+    if (groupKind(type) === 'list') return withItem(field, typed(itemOf(type), path))
+    return { ...field, type: type.map(member => ({ ...typed(member, [...path, member]), sqlType: typeAt([...path, member]) })) }
+  }
+  return fields.map(field => ({ ...typed(field, [field]), sqlType: typeAt([field]) }))
 }

@@ -12,6 +12,7 @@ import { isTime, nanosOf } from '../nanoseconds.ts'
 import { keyOf } from '../readings.ts'
 import { columnsOf, ownColumns, tableFields } from '../relations.ts'
 import { refusal } from '../tree.ts'
+import type { Node } from '../tree.ts'
 import { columnOf, isFurther, itemOf, withItem, writtenName } from '../typed-fields.ts'
 
 type Path = readonly string[]
@@ -49,6 +50,10 @@ export class SourceUse {
     this.#spelled = spelled
     this.fields = this.all.filter(field => this.#isShown(field)).map(field => this.#pruned(field))
     this.#columns = messageColumns(tableFields(this.fields))
+  }
+
+  isNamedBy(table: Node): boolean {
+    return this.#source.paths.some(path => path.join('\0') === table.qualified_name!.path!.join('\0'))
   }
 
   has(name: string): boolean {

@@ -102,6 +102,11 @@ export function isLength(node: Node): boolean {
   return /^(len|((char|character)_)?length)$/i.test(node.function_name ?? '')
 }
 
+/** Returns the operand that a node only counts, or tests for NULL. */
+export function testedBy(node: Node): Node[] {
+  return /^OPERATOR_IS_(NOT_)?NULL$/.test(node.type ?? '') ? node.children! : isLength(node) ? argumentsOf(node) : []
+}
+
 function withoutJsonCast(node: Node): Node {
   if (node.class === 'CAST' && castTypeOf(node) === 'JSON') return node['child'] as Node
   return (folded(node.function_name ?? '') === 'to_json' && argumentsOf(node)[0]) || node
