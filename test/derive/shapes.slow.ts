@@ -10,7 +10,7 @@ import { deltaCommitKey } from '../../storage/paths.ts'
 import { urlOf } from '../admin/support.ts'
 import { TopicClient } from '../readers/support.ts'
 import { eventually } from '../support/broker.ts'
-import { apiOf, caughtUp, clusterOf, consumed, create, derivedValues, send, statusWhen } from './support.ts'
+import { apiOf, caughtUp, clusterOf, consumed, create, derivedValues, send, statusWhen, stopped } from './support.ts'
 
 test('the shapes of derived topics', async t => {
   const { brokers, store } = await clusterOf(t, 1, { flags: { '--topic-declarations': 'declared partitions=1' } })
@@ -385,9 +385,11 @@ test('the shapes of derived topics', async t => {
   await t.test('the status names what a star has left out, and a field that has the name of a part of the record', async () => {
     await create(api, 'people', [{ id: 1, email: 'a' }])
     await derive('public', 'SELECT * EXCLUDE (email) FROM people WHERE timestamp IS NOT NULL')
-    await send(api, 'people', [{ id: 2, email: 'b', phone: '1', timestamp: 5 }])
+    await send(api, 'people', [{ id: 2, email: 'b', phone: '1' }])
     const { warnings } = await statusWhen(api, 'public', status => status.warnings.length > 0)
-    assert.match(warnings.join(), /in 1 of the records of people: phone, timestamp\..*The field is value_timestamp/)
+    assert.match(warnings.join(), /in 1 of the records of people: phone\./)
+    await send(api, 'people', [{ id: 3, timestamp: 5 }])
+    await stopped(api, 'public', /offset 2 .*timestamp/)
   })
 
   await t.test('the warning of a star lasts as long as its rows', async () => {
