@@ -113,7 +113,7 @@ export async function upsertStep(parts: UpsertStepParts): Promise<UpsertedStep |
   for (const [at, group] of groups.entries())
     if (due.length === 0 && (await isAppended(parts, group, copies))) groups[at] = { ...group, files: [], like: group.files }
   const retired = read.columns.filter(({ value }) => value === null).map(({ field }) => field.name)
-  const written = await writeGroups(parts, groups, { read, copies, stays })
+  const written = await writeGroups(parts, groups, { read, copies, stays, isInOrder: folded.isInOrder })
   await job.changes('forget', { id: ID })
   await job.execute(`DROP TABLE IF EXISTS ${STORED_ROWS}`)
   const replaced = new Set(groups.flatMap(({ files }) => files))
@@ -171,7 +171,7 @@ function changesOf({ first, end }: Group): string {
 async function writeGroups(
   { job, env, source, step, location, compression, fileRows, adding }: UpsertStepParts,
   groups: readonly Group[],
-  { read, copies, stays }: { read: ReadStep; copies: Copies; stays: string },
+  { read, copies, stays, isInOrder }: { read: ReadStep; copies: Copies; stays: string; isInOrder: boolean },
 ): Promise<TableFile[]> {
   const columns = read.columns.map(({ field }) => field)
   const names = namesOf([...columns, ...storedColumns])
@@ -186,12 +186,21 @@ async function writeGroups(
       const bytes = (rows * sumOf(like, 'objectBytes')) / Math.max(1, sumOf(like, 'records'))
       const pieces = Math.max(1, Math.ceil(Math.max(rows / fileRows, Math.min(rows, bytes / FILE_BYTES))))
       // Several pieces are each sorted when they are written.
-      const parts = [`(SELECT ${names} FROM ${changesOf(group)} WHERE NOT ${goneColumn}${pieces > 1 ? '' : ` ORDER BY ${rankColumn}`})`]
+      const parts = [
+        `(SELECT ${names} FROM ${changesOf(group)} WHERE NOT ${goneColumn}${pieces > 1 || isInOrder ? '' : ` ORDER BY ${rankColumn}`})`,
+      ]
       const values = `${read.columns.map(storedValue).join(', ')}, ${namesOf(storedColumns)}`
       if (files.length > 0)
         parts.unshift(`SELECT ${values} FROM ${await copies.rowsOf(files)} ANTI JOIN ${changesOf(group)} USING (${keyColumn.name})`)
       const all = `(FROM (${parts.join(' UNION ALL ')}) WHERE ${stays})`
-      const written = await job.changes('write', { rows: all, columns, lost, pieces, compression })
+      const written = await job.changes('write', {
+        rows: all,
+        columns,
+        lost,
+        pieces,
+        isInOrder: isInOrder && files.length === 0,
+        compression,
+      })
       await copies.free(files)
       for (const { path, stats, facts } of written) {
         const parquet = await readFile(join(job.folder, path))

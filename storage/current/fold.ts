@@ -44,7 +44,7 @@ export interface Folded {
  */
 type Source = Change | 'missing' | 'lost'
 
-const LEFT = 'left:'
+export const LEFT = 'left:'
 export const [BORROWED, LARGE, LONG, NULL, KEPT, NULLED] = ['borrowed:', 'large:', 'long:', 'null:', 'kept:', 'nulled:'] as const
 const nothing: readonly never[] = []
 
@@ -61,19 +61,22 @@ export function fold(byKey: readonly Change[][], { tables, moved, forgotten, wai
   const isWaiting = (row: ResolvedRow | null): boolean => row !== null && row.isMissing && row.change.seenMs > waitsSinceMs
   const anyWaits = rows.some(isWaiting)
   const folded: Folded = { rows: [], deletes: [], waiting: [] }
+  const isPatient = ({ origin, seenMs }: Change): boolean => origin !== 'new' || seenMs > waitsSinceMs
+  const deletedBy = (change: Change): ResolvedRow | null =>
+    change.link !== null && (anyWaits || !links.hasInsert(change)) ? links.rowOf(change) : null
   /** Returns the new row, null if the stored one is gone, and undefined if nothing changes. */
   const foldRow = (key: number, changes: readonly Change[], row: ResolvedRow | null): Row | null | undefined => {
-    const deletes = changes.filter(({ kind, origin }) => kind !== 'row' && origin === 'new')
-    const deleted = deletes.map(change => (change.link !== null && (anyWaits || !links.hasInsert(change)) ? links.rowOf(change) : null))
+    let stored = 0
+    for (const { origin } of changes) if (origin === 'stored') stored++
+    const deletes = changes.some(isNewRemoval) ? changes.filter(isNewRemoval) : nothing
+    const deleted = deletes === nothing ? nothing : deletes.map(deletedBy)
     // The first change that has to wait limits the wait, so that a key with constant updates gets its row.
-    const isPatient = (): boolean => changes.every(({ origin, seenMs }) => origin !== 'new' || seenMs > waitsSinceMs)
-    if ((isWaiting(row) || deleted.some(isWaiting)) && isPatient()) {
+    if ((isWaiting(row) || deleted.some(isWaiting)) && changes.every(isPatient)) {
       for (const change of changes) if (change.origin === 'new') folded.waiting.push({ key, change })
       return undefined
     }
-    for (const [at, change] of deletes.entries()) folded.deletes.push({ key, change, row: deleted[at]! })
+    for (let at = 0; at < deletes.length; at++) folded.deletes.push({ key, change: deletes[at]!, row: deleted[at]! })
     const whole = row && withLateValues(row, changes)
-    const stored = changes.reduce((count, { origin }) => count + Number(origin === 'stored'), 0)
     const isRepeat = whole && forgotten?.isRepeat(whole.change, changes, tables)
     if (whole === null || isRepeat === 'yes') return stored > 0 ? null : undefined
     if (isRepeat === 'maybe') return { ...whole, flaws: [...new Set([...whole.flaws, 'repeat' as const])] }
@@ -92,6 +95,10 @@ export function fold(byKey: readonly Change[][], { tables, moved, forgotten, wai
     folded.rows.push(isSame ? undefined : outcomes.flatMap((row, index) => (row === undefined ? unchanged(own[index]!) : (row ?? []))))
   }
   return folded
+}
+
+function isNewRemoval({ kind, origin }: Change): boolean {
+  return kind !== 'row' && origin === 'new'
 }
 
 export function asItIs(change: Change): Row {

@@ -24,7 +24,7 @@ import type { ParquetFooter, RowGroup } from '../parquet/format/footer.ts'
 import { KeyForms } from './debezium/key-forms.ts'
 import { LargeLists } from './debezium/large-lists.ts'
 import type { Size } from './debezium/large-lists.ts'
-import { TABLE, TIMESTAMP, newMoment, setMoment, tableOf } from './debezium/moments.ts'
+import { TIMESTAMP, newMoment, setMoment, tableOf } from './debezium/moments.ts'
 import { hasPosition } from '../parquet/positions.ts'
 import type { Positions } from '../parquet/positions.ts'
 import { RowForms } from './debezium/row-forms.ts'
@@ -38,6 +38,7 @@ import type { BacklogStep } from './backlog.ts'
 import type { Change } from './change.ts'
 import { KEY_IDS_MAX, idOfKey, withFirstId } from './key-ids.ts'
 import type { SeenForms } from './source-schema.ts'
+import { StepChanges } from './step-changes.ts'
 import type { Facts, RowFlaw } from './table-format.ts'
 
 export interface ChangeOptions extends Pick<BacklogStep, 'ranges' | 'isLast'> {
@@ -61,8 +62,7 @@ const COLUMNS: ReadonlySet<string> = new Set(['partition', 'offset', 'timestamp'
 const noFlaws: readonly RowFlaw[] = []
 
 export class ChangeReader {
-  /** The changes of each key. The map's key is the result of `identityOf`, a string that identifies a key across all partitions. */
-  readonly changes = new Map<string, Change[]>()
+  readonly changes = new StepChanges()
   /** What the records reveal about their keys, regardless of the stored facts. */
   readonly signs = { isDatabase: false, keysHaveIds: false }
   readonly scales = new DeclaredScales()
@@ -74,8 +74,8 @@ export class ChangeReader {
   /** The list columns for which Debezium has sent its placeholder for an unchanged value. A null in them is a real null. */
   readonly #withPlaceholders: Set<string>
   readonly #source = new SourceNotes()
-  /** For each tombstone, its moment (when and where the change was made) and the schema of its key. */
-  readonly #tombstones: [moment: number[], keySchema: number][] = []
+  /** For each tombstone, its index in `changes` and the schema of its key. */
+  readonly #tombstones: [index: number, keySchema: number][] = []
   readonly #keyForms = new KeyForms()
   readonly #keyIds = new Set<number>()
   readonly #rowForms = new RowForms()
@@ -117,7 +117,7 @@ export class ChangeReader {
     if (!known.isDatabase) return known
     const facts = { ...known, ...this.#source.after(known) }
     const tables = new SourceTables(facts)
-    for (const [moment, keySchema] of this.#tombstones) moment[TABLE] = tables.tableOfTombstone(keySchema)
+    for (const [index, keySchema] of this.#tombstones) this.changes.setTable(index, tables.tableOfTombstone(keySchema))
     const truncates = facts.truncates.filter(truncate => !known.truncates.includes(truncate))
     const lostMs = known.lostBeforeMs ?? Infinity
     // A snapshot that begins with the oldest record may have lost its start.
@@ -170,7 +170,7 @@ export class ChangeReader {
       const isDelete = event === undefined ? facts.isDatabase && events.hasNullPayload(row) : event.kind === 'delete'
       const kind = isDelete ? 'delete' : event === undefined && isTombstone(view, row) ? 'tombstone' : 'row'
       if (facts.isDatabase && event === undefined && kind === 'row' && events.isNoChange(row)) continue
-      if (facts.isDatabase && kind === 'tombstone') this.#tombstones.push([moment, keySchemaOf(key, facts.keysHaveIds)])
+      if (facts.isDatabase && kind === 'tombstone') this.#tombstones.push([this.changes.count, keySchemaOf(key, facts.keysHaveIds)])
       if (facts.isDatabase && origin === 'new') {
         this.#keyForms.note(key, view, row, moment[TIMESTAMP]!)
         if (kind === 'row') this.#rowForms.note(view, row, moment)
@@ -184,10 +184,7 @@ export class ChangeReader {
       const place = kind === 'row' ? file.index * FILE_PLACES + first + row : -1
       const [isInsert, isOfSnapshot] = [event?.isInsert === true, event?.isOfSnapshot === true]
       const change: Change = { place, moment, kind, origin, isInsert, isOfSnapshot, flaws, link, seenMs: nowMs, previous: undefined }
-      const identity = identityOf(withFirstId(key, facts.keyIds), facts)
-      const same = this.changes.get(identity)
-      if (same === undefined) this.changes.set(identity, [change])
-      else same.push(change)
+      this.changes.add(identityOf(withFirstId(key, facts.keyIds), facts), change)
     }
     this.#rowForms.endView()
   }

@@ -6,7 +6,7 @@ export function capacityFor(needed: number): number {
 }
 
 /** Returns an array of `length` elements that begins with the first `kept` ones of `array`. The others are zero. */
-export function resized<T extends Uint8Array | Int32Array>(array: T, length: number, kept: number = array.length): T {
+export function resized<T extends Uint8Array | Int32Array | Float64Array>(array: T, length: number, kept: number = array.length): T {
   const copy = new (array.constructor as new (length: number) => T)(length)
   copy.set(array.subarray(0, kept))
   return copy

@@ -17,7 +17,7 @@ import { record } from './support.ts'
 const [RECORDS, STEP_ROWS, FILE_ROWS] = [4000, 160, 160]
 
 /** Returns the bytes of the data files that it has written, as a multiple of those that the table has. */
-async function build(name: string): Promise<number> {
+async function build(name: string, stepRows = STEP_ROWS): Promise<number> {
   const { engine, journal, services } = leader!
   const { env, layouts } = engine
   const topic = topicByName(journal.state, name)!
@@ -49,7 +49,7 @@ async function build(name: string): Promise<number> {
     source: { ...tableOf({ store, location: topic.location, log: { checkpoints, clock } }, state), state },
     completeBelow: partition => state.txns.get(flushAppId(topic.id, partition))!,
     logStartOf: () => 0,
-    limits: { rows: STEP_ROWS, bytes: 2 ** 25 },
+    limits: { rows: stepRows, bytes: 2 ** 25 },
     fileRows: FILE_ROWS,
     warn: message => assert.fail(message),
   })
@@ -107,4 +107,28 @@ test('ascending keys are written once, also if a step changes the last file', as
   assert.ok(copies < 1.2, `the table was written ${copies} times`)
   await alterTopic(client.raw, { name: 'ascending' }, 'bayou.current.table', 'true')
   await expectRows('ascending', 'count(*), count(DISTINCT id), max(n) FILTER (id = 1799)', [[1599, 1599, 800]])
+})
+
+test('a step with thousands of keys updates and deletes rows in all files, and notes each delete', async () => {
+  await cluster.createTopic('many', leader!, 2, { 'bayou.value.format': 'auto' })
+  const ids = Array.from({ length: 2000 }, (_, at) => (at * 7) % 2000)
+  const startMs = Date.now() - 60_000
+  const upsertOf = async (partition: number, afterMs: number, sent: readonly number[], n: (id: number) => number | null) => {
+    const records = sent.map(id => record(`k${id}`, n(id) === null ? null : JSON.stringify({ id, n: n(id) })))
+    await client.produce(
+      'many',
+      partition,
+      records.map(one => ({ ...one, timestamp: startMs + afterMs })),
+    )
+    await sql('SELECT count(*) FROM many')
+    await build('many', RECORDS)
+  }
+  await upsertOf(0, 0, ids, () => 1)
+  const changed = ids.filter(id => id % 4 > 0)
+  await upsertOf(0, 2000, changed, id => (id % 4 === 1 ? null : id))
+  // These records are older than the changes, so they count only for the other keys.
+  await upsertOf(1, 1000, ids, () => 2)
+  await alterTopic(client.raw, { name: 'many' }, 'bayou.current.table', 'true')
+  const expected = ids.filter(id => id % 4 !== 1).map(id => [id, id % 4 === 0 ? 2 : id])
+  await expectRows('many', 'count(*), sum(id * n)::DOUBLE', [[expected.length, expected.reduce((sum, [id, n]) => sum + id! * n!, 0)]])
 })

@@ -54,8 +54,8 @@ export class Table {
       await reader.read(rangeReaderOf(joinBody(file.parquet!)), this.#files.push(records) - 1, partition)
     }
     const facts = reader.finish()
-    const [keys, tables] = [[...reader.changes.keys()], new SourceTables(facts)]
-    const byKey = keys.map(key => [reader.changes, this.#rows, this.#deletes].flatMap(changes => changes.get(key) ?? []))
+    const [keys, tables] = [reader.changes.sort(), new SourceTables(facts)]
+    const byKey = keys.map((key, rank) => [reader.changes.of(rank), this.#rows.get(key) ?? [], this.#deletes.get(key) ?? []].flat())
     const { rows, deletes } = fold(byKey, { tables, moved: [], waitsSinceMs: Infinity })
     const kept = (change: Change, origin: Change['origin']): Change => ({ ...change, origin, isInsert: false, previous: undefined })
     for (const [at, own] of rows.entries())

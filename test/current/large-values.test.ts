@@ -17,6 +17,8 @@ interface Column {
   readonly inAvro?: unknown
 }
 
+const byKeyOf = ({ changes }: ChangeReader) => changes.sort().map((_, rank) => changes.of(rank))
+
 const formats = ['JSON', 'Avro'] as const
 const struct = (fields: Record<string, object>) => ({
   type: 'struct',
@@ -50,7 +52,8 @@ async function afterNull(format: (typeof formats)[number], column: Column) {
   const facts = { isDatabase: true, keysHaveIds: false, truncates: [], tables: [], shape: 'envelopes' } as const
   const reader = new ChangeReader({ ...known, facts, ranges: [], isLast: true, columns: ['id', 'v'], upserted: [], nowMs: 0 })
   for (const [at, file] of files.entries()) await reader.read(rangeReaderOf(file), at, 0)
-  const { rows } = fold([...reader.changes.values()], { tables: new SourceTables(reader.finish()), moved: [], waitsSinceMs: Infinity })
+  const tables = new SourceTables(reader.finish())
+  const { rows } = fold(byKeyOf(reader), { tables, moved: [], waitsSinceMs: Infinity })
   const { carried, flaws } = rows[0]![0]!
   return carried.length > 0 && flaws.includes('kept:v')
 }
@@ -128,7 +131,7 @@ async function warningsAfter(form: 'envelopes' | 'flattened', items: object, ...
   const reader = new ChangeReader({ ...known, facts: before, ranges: [], isLast: true, columns: ['id', 'v'], upserted: [], nowMs: 0 })
   await reader.read(rangeReaderOf(files[0]!), 0, 0)
   const facts = reader.finish()
-  const { rows } = fold([...reader.changes.values()], { tables: new SourceTables(facts), moved: [], waitsSinceMs: Infinity })
+  const { rows } = fold(byKeyOf(reader), { tables: new SourceTables(facts), moved: [], waitsSinceMs: Infinity })
   const parts = rows.map(own => ({ flaws: own![0]!.flaws, oldestMs: 1 }))
   return tableFlawsOf(facts, parts)
     .map(({ text }) => text)

@@ -95,6 +95,8 @@ export interface FoldedChanges {
   /** The new values of `Facts.reinsert` and `Facts.tables`. */
   readonly reinsert: Reinsert | undefined
   readonly tables: Facts['tables']
+  /** Whether the new rows need no sort, because their records came in the order of their keys. */
+  readonly isInOrder: boolean
   readonly hasWrittenNotes: boolean
   /** When the oldest change that waits was seen. */
   readonly waitsFromMs: number | null
@@ -108,6 +110,8 @@ export interface RowsToWrite {
   readonly lost: readonly string[]
   /** Number of files, which get about the same number of rows. */
   readonly pieces: number
+  /** Whether `rows` are in the order of their keys already. */
+  readonly isInOrder?: boolean
   readonly compression: string
 }
 

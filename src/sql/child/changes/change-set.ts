@@ -11,31 +11,31 @@ import { readFile } from 'node:fs/promises'
 import type { DuckDBBlobValue, DuckDBConnection } from '@duckdb/node-api'
 import type { Change } from '../../../../storage/current/change.ts'
 import { SourceTables } from '../../../../storage/current/debezium/source-tables.ts'
-import { BORROWED, LARGE, LONG, NULL, asItIs, fold } from '../../../../storage/current/fold.ts'
-import type { Folded } from '../../../../storage/current/fold.ts'
+import { BORROWED, LARGE, LONG, fold } from '../../../../storage/current/fold.ts'
 import { ForgottenDeletes } from '../../../../storage/current/forgotten-deletes.ts'
 import { ChangeReader, FILE_PLACES } from '../../../../storage/current/read-changes.ts'
 import { newestReinsert } from '../../../../storage/current/reinserts.ts'
+import { StepChanges } from '../../../../storage/current/step-changes.ts'
 import { withNumbers } from '../../../../storage/current/table-format.ts'
 import type { Facts, RowFlaw } from '../../../../storage/current/table-format.ts'
 import { WIDTH } from '../../../../storage/current/debezium/moments.ts'
-import type { ChangesToFold, ChangesToRead, ChangesToSetAside, FileChanges } from '../../changes/calls.ts'
+import type { ChangesToFold, ChangesToRead, ChangesToSetAside } from '../../changes/calls.ts'
 import type { FoldedChanges, ReadChanges, SetAsideChanges } from '../../changes/calls.ts'
 import { asideOf, changedOf, flawsColumn, forgottenOf, keyColumn, keysOf, messageColumns, momentColumns } from '../../changes/columns.ts'
 import { namesOf, noteColumns, placeColumn, rangeColumn, rankColumn, storedColumns } from '../../changes/columns.ts'
 import { identifier, literal } from '../../sql-text.ts'
 import { localReader } from './local-reader.ts'
-import { Plan } from './plan.ts'
+import { DELETES_MAX, Plan } from './plan.ts'
 import { RowAppender } from './row-appender.ts'
 
 /** The `place` numbers at which notes and stored rows begin. They cannot collide with those of records: a step has far fewer files. */
 const [NOTES, STORED] = [100_000 * FILE_PLACES, 100_001 * FILE_PLACES]
-/** Maximum number of deletes in the notes. `ForgottenDeletes` stands in for older ones. */
-const DELETES_MAX = 20_000
 /** If more changes than this would wait, none does: the topic is assumed to lack their earlier changes for good. */
 const WAITING_MAX = 50_000
 /** The smallest row group that DuckDB writes. Small groups help because a step reads only some rows of a set-aside file. */
 const ROW_GROUP_ROWS = 2048
+/** If keys do not depend on each other, this many are folded at a time, so that their objects are short-lived. */
+const FOLDED_KEYS = 512
 
 const [state, kind, link, mark, seenMs] = noteColumns.map(({ name }) => name) as [string, string, string, string, string]
 /** The moment columns in the form that `#changesIn` reads. */
@@ -53,13 +53,14 @@ export class ChangeSet {
     readonly donors: string
   }
   #facts: Facts
-  /** The keys of the step and their changes, both indexed by rank. */
+  /** The keys of the step, by rank. */
   #keys: string[] = []
-  #byKey: Change[][] = []
+  /** The changes of the records, followed by the waiting ones from the notes. */
+  #changes = new StepChanges()
   /** The rank of the first key of each file, and the number of keys. */
   #starts: number[] = []
-  /** The waiting changes that were read from the notes. */
-  readonly #waiting = new Set<Change>()
+  /** The number of waiting changes that were read from the notes. */
+  #waiting = 0
 
   constructor(connection: DuckDBConnection, input: ChangesToRead) {
     const { id } = input
@@ -78,27 +79,19 @@ export class ChangeSet {
       await reader.read(file, index, partition)
     }
     const { changes, signs } = reader
-    const count = changes.values().reduce((sum, same) => sum + same.length, 0)
-    await this.#readNotes(keyColumn.name, `${state} = 'waiting'`, (change, key) => {
-      const identity = Buffer.from((key as DuckDBBlobValue).bytes).toString('latin1')
-      if (changes.has(identity)) changes.get(identity)!.push(change)
-      else changes.set(identity, [change])
-      this.#waiting.add(change)
-    })
-    const keys = (this.#keys = [...changes.keys()].sort())
+    const { count } = changes
+    await this.#readNotes(keyColumn.name, `${state} = 'waiting'`, (change, key) =>
+      changes.add(Buffer.from((key as DuckDBBlobValue).bytes).toString('latin1'), change),
+    )
     this.#facts = reader.finish()
-    this.#byKey = keys.map(key => changes.get(key)!)
+    this.#changes = changes
+    this.#waiting = changes.count - count
+    const keys = (this.#keys = changes.sort())
     this.#starts = startsOf(keys, fileKeys)
     await this.#createKeys(keys)
-    const [leftOut, moves] = [new Set<string>(), { has: false }]
-    for (const same of this.#byKey)
-      for (const { flaws, link, kind } of same) {
-        for (const flaw of flaws) if (flaw.startsWith('left:') || flaw.startsWith(NULL)) leftOut.add(flaw.slice(flaw.indexOf(':') + 1))
-        moves.has ||= link !== null && kind !== 'row'
-      }
     const touched = [...fileKeys.keys()].filter(file => this.#starts[file]! < this.#starts[file + 1]!)
     const [seen, declared] = [reader.seen(), reader.scales.schemas]
-    return { facts: this.#facts, signs, seen, declared, touched, changes: count, leftOut: [...leftOut], hasMoves: moves.has }
+    return { facts: this.#facts, signs, seen, declared, touched, changes: count, leftOut: [...changes.leftOut], hasMoves: changes.hasMoves }
   }
 
   async setAside(input: ChangesToSetAside): Promise<SetAsideChanges> {
@@ -106,61 +99,85 @@ export class ChangeSet {
     const keys = this.#keys
     const starts = typeof ranges === 'number' ? evenStarts(keys, ranges) : ranges
     const firsts = startsOf(keys, starts)
-    const byKey = this.#byKey.map(changes => changes.filter(change => !this.#waiting.has(change)))
-    const waiting = byKey.flatMap((changes, key) => changes.map(change => ({ key, change })))
-    const counts = starts.map((_, at) => byKey.slice(firsts[at], firsts[at + 1]).reduce((sum, changes) => sum + changes.length, 0))
-    await this.#gather({ ...input, stored: null }, { rows: [], deletes: [], waiting }, true)
+    const plan = await Plan.create(this.#connection, this.#input.id, true)
+    // The waiting changes are not set aside: they stay in the notes.
+    const ofRecords = this.#changes.count - this.#waiting
+    const counts = starts.map((_, at) => {
+      const before = plan.lines
+      for (let rank = firsts[at]!; rank < firsts[at + 1]!; rank++)
+        for (const change of this.#changes.of(rank, ofRecords)) plan.addWaiting(rank, change)
+      return plan.lines - before
+    })
+    await this.#gather(plan, { ...input, stored: null })
     const filled = counts.flatMap((count, at) => (count === 0 ? [] : `(${firsts[at]}, ${at})`))
     const rows = `${this.#tables.changed} ASOF JOIN (VALUES ${filled.join(', ')}) r (first, ${rangeColumn.name}) ON ${rankColumn} >= r.first`
     const select = `SELECT ${namesOf([...columns, ...storedColumns, ...noteColumns, rangeColumn])} FROM ${rows} ORDER BY ${rankColumn}`
     const options = `FORMAT parquet, ROW_GROUP_SIZE ${ROW_GROUP_ROWS}, DICTIONARY_SIZE_LIMIT 0, WRITE_BLOOM_FILTER false`
     await this.#connection.run(`COPY (${select}) TO ${literal(path)} (${options})`)
-    // The waiting changes are not set aside: they stay in the notes.
-    this.#waiting.clear()
-    this.#byKey = byKey.map(() => [])
+    this.#clear()
     return { starts, counts }
   }
 
   async fold(input: ChangesToFold): Promise<FoldedChanges> {
     const { stored, notes } = input
-    const byKey = this.#byKey
-    const hadRows = new Uint32Array(byKey.length)
+    const [changes, keys] = [this.#changes, this.#keys.length]
+    /** By rank: the stored rows and the noted deletes. */
+    const earlier = new Map<number, Change[]>()
     const moved: Change[] = []
     const ofStored = `${rankColumn}, ${STORED} + ${placeColumn}::DOUBLE, 'row', 'stored', NULL, NULL, 0::DOUBLE`
     if (stored !== null)
-      await this.#changesIn(`SELECT ${momentValues}, ${flawsColumn.name}, ${ofStored} FROM ${stored}`, (change, rank) => {
-        byKey[rank as number]!.push(change)
-        hadRows[rank as number]!++
-      })
+      await this.#changesIn(`SELECT ${momentValues}, ${flawsColumn.name}, ${ofStored} FROM ${stored}`, (change, rank) =>
+        earlier.getOrInsert(rank as number, []).push(change),
+      )
     const forgotten = new ForgottenDeletes()
     const isNeeded = `${state} = 'moved' OR ${state} = 'deleted' AND (${rankColumn} IS NOT NULL OR ${keyColumn.name} IS NULL)`
     await this.#readNotes(rankColumn, isNeeded, (change, rank) => {
-      if (rank !== null) byKey[rank as number]!.push(change)
+      if (rank !== null) earlier.getOrInsert(rank as number, []).push(change)
       else if (change.link !== null) moved.push(change)
       else forgotten.add(change.moment)
     })
-    for (const [column, earlier] of input.earlierNames) leaveOutTogether(byKey, column, earlier)
     const tables = new SourceTables(this.#facts)
-    const options = { tables, moved, forgotten, waitsSinceMs: input.waitsSinceMs ?? Infinity }
-    let folded = fold(byKey, options)
-    if (folded.waiting.length > WAITING_MAX) folded = fold(byKey, { ...options, waitsSinceMs: Infinity })
-    const hasNews = notes?.hasDeletes === true && this.#waiting.size + folded.deletes.length + folded.waiting.length > 0
-    const writesNotes = notes !== undefined && (hasNews || (notes.isDue && this.#input.notes !== null))
-    await this.#gather(input, folded, writesNotes)
-    if (writesNotes) await this.#writeNotes(input)
-    const reinsert = newestReinsert(this.#facts.reinsert, byKey, tables)
-    this.#byKey = []
-    this.#waiting.clear()
+    // Only a change of a key, a left-out value or the rename of a table makes the row of one key depend on the changes of others.
+    const areApart = !changes.hasMoves && changes.leftOut.size === 0 && !tables.isRouted
+    const options = { tables, moved: areApart ? [] : moved, forgotten, waitsSinceMs: input.waitsSinceMs ?? Infinity }
+    const areNotesDue = notes?.isDue === true && this.#input.notes !== null
+    const mayHaveNews = notes?.hasDeletes === true && (this.#waiting + changes.leftOut.size > 0 || changes.hasRemovals)
+    const plan = await Plan.create(this.#connection, this.#input.id, areNotesDue || mayHaveNews)
     const flaws = new Set<RowFlaw>()
-    for (const rows of folded.rows) for (const row of rows ?? []) for (const flaw of row.flaws) flaws.add(flaw)
-    const waitsFromMs = folded.waiting.reduce<number | null>((least, { change }) => Math.min(least ?? Infinity, change.seenMs), null)
+    /** By the index of the file. */
+    const growths = new Map<number, number>()
+    let [reinsert, waitsFromMs, file] = [newestReinsert(this.#facts.reinsert, [], tables), Infinity, 0]
+    for (let first = 0, end = 0; first < keys; first = end) {
+      end = areApart ? Math.min(keys, first + FOLDED_KEYS) : keys
+      const byKey: Change[][] = []
+      for (let rank = first; rank < end; rank++)
+        byKey.push(earlier.has(rank) ? changes.of(rank).concat(earlier.get(rank)!) : changes.of(rank))
+      for (const [column, names] of input.earlierNames) leaveOutTogether(byKey, column, names)
+      let folded = fold(byKey, options)
+      if (folded.waiting.length > WAITING_MAX) folded = fold(byKey, { ...options, waitsSinceMs: Infinity })
+      plan.addFolded(first, folded)
+      reinsert = newestReinsert(reinsert, byKey, tables)
+      for (const { change } of folded.waiting) waitsFromMs = Math.min(waitsFromMs, change.seenMs)
+      folded.rows.forEach((rows, at) => {
+        if (rows === undefined) return
+        while (first + at >= this.#starts[file + 1]!) file++
+        const hadRows = earlier.get(first + at)?.filter(({ origin }) => origin === 'stored').length ?? 0
+        growths.set(file, (growths.get(file) ?? 0) + rows.length - hadRows)
+        for (const row of rows) for (const flaw of row.flaws) flaws.add(flaw)
+      })
+    }
+    const writesNotes = areNotesDue || (mayHaveNews && this.#waiting + plan.notes > 0)
+    this.#clear()
+    await this.#gather(plan, input)
+    if (writesNotes) await this.#writeNotes(input)
     return {
-      files: this.#fileChanges(folded, hadRows),
+      files: Array.from(growths, ([at, growth]) => ({ file: at, first: this.#starts[at]!, end: this.#starts[at + 1]!, growth })),
       flaws: [...flaws].filter(flaw => ![LARGE, LONG, BORROWED].some(mark => flaw.startsWith(mark))),
       reinsert,
       tables: this.#facts.tables && tables.all,
+      isInOrder: plan.isInOrder,
       hasWrittenNotes: writesNotes,
-      waitsFromMs,
+      waitsFromMs: waitsFromMs === Infinity ? null : waitsFromMs,
     }
   }
 
@@ -168,6 +185,11 @@ export class ChangeSet {
     await this.#connection.run(
       [...Object.values(this.#tables), asideOf(this.#input.id)].map(table => `DROP TABLE IF EXISTS ${table}`).join(';'),
     )
+  }
+
+  #clear(): void {
+    this.#changes = new StepChanges()
+    this.#waiting = 0
   }
 
   async #createKeys(keys: readonly string[]): Promise<void> {
@@ -222,21 +244,7 @@ export class ChangeSet {
   }
 
   /** Creates the table `changed`. Until the notes are written, it also holds the new notes, as rows whose `state` is set. */
-  async #gather(
-    { columns, records, stored }: Pick<ChangesToFold, 'columns' | 'records' | 'stored'>,
-    { rows, deletes, waiting }: Folded,
-    hasNotes: boolean,
-  ): Promise<void> {
-    const plan = await Plan.create(this.#connection, this.#input.id, hasNotes)
-    for (const [rank, own] of rows.entries()) {
-      if (own?.length === 0) plan.add(rank, undefined, null)
-      else if (own !== undefined) for (const row of own) plan.add(rank, row.change, row)
-    }
-    let moves = 0
-    for (const { key, change, row } of hasNotes ? deletes : [])
-      if (row !== null && ++moves <= DELETES_MAX) plan.add(key, change, row, 'moved')
-      else plan.add(key, change, null, 'deleted')
-    for (const { key, change } of hasNotes ? waiting : []) plan.add(key, change, change.place < 0 ? null : asItIs(change), 'waiting')
+  async #gather(plan: Plan, { columns, records, stored }: Pick<ChangesToFold, 'columns' | 'records' | 'stored'>): Promise<void> {
     const { notes } = this.#input
     const valued = [...columns, ...messageColumns]
     const sources = [
@@ -260,19 +268,6 @@ export class ChangeSet {
     const forgotten = forgottenOf(`((${moments} ${recent} OFFSET ${DELETES_MAX}) UNION ALL ${moments} ${deletes} AND NOT ${isRecent})`)
     const kept = `FROM ((${recent} LIMIT ${DELETES_MAX}) UNION ALL FROM ${all} WHERE ${state} = 'waiting') UNION ALL BY NAME (${forgotten})`
     await this.#connection.run(`COPY (${kept}) TO ${literal(path)} (FORMAT parquet); DELETE FROM ${changed} WHERE ${state} IS NOT NULL`)
-  }
-
-  #fileChanges({ rows }: Folded, hadRows: Uint32Array): FileChanges[] {
-    return this.#starts.slice(1).flatMap((end, file) => {
-      const first = this.#starts[file]!
-      let [count, growth] = [0, 0]
-      for (let rank = first; rank < end; rank++) {
-        if (rows[rank] === undefined) continue
-        count++
-        growth += rows[rank]!.length - hadRows[rank]!
-      }
-      return count === 0 ? [] : [{ file, first, end, growth }]
-    })
   }
 }
 

@@ -5,7 +5,8 @@
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
 import type { Change } from '../../../../storage/current/change.ts'
-import type { Row } from '../../../../storage/current/fold.ts'
+import { asItIs } from '../../../../storage/current/fold.ts'
+import type { Folded, Row } from '../../../../storage/current/fold.ts'
 import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.ts'
 import { WIDTH } from '../../../../storage/current/debezium/moments.ts'
 import { changedOf, flawsColumn, goneColumn, keyColumn, keysOf, momentColumns, namesOf, noteColumns } from '../../changes/columns.ts'
@@ -13,7 +14,15 @@ import { nullAs, placeColumn, rankColumn } from '../../changes/columns.ts'
 import { identifier, typeText } from '../../sql-text.ts'
 import { RowAppender } from './row-appender.ts'
 
+/** Maximum number of deletes in the notes. `ForgottenDeletes` stands in for older ones. */
+export const DELETES_MAX = 20_000
+
 export class Plan {
+  lines = 0
+  /** The number of lines that are notes. */
+  notes = 0
+  /** Whether the values of the rows lie in the order of their keys. */
+  isInOrder = true
   readonly #connection: DuckDBConnection
   readonly #id: string
   readonly #hasNotes: boolean
@@ -21,7 +30,8 @@ export class Plan {
   readonly #carried: RowAppender
   /** The numbers of the columns that some row carries over. */
   readonly #columns = new Map<string, number>()
-  #count = 0
+  #moves = 0
+  #lastPlace = -1
 
   private constructor(connection: DuckDBConnection, id: string, hasNotes: boolean, [rows, carried]: readonly RowAppender[]) {
     this.#connection = connection
@@ -47,11 +57,28 @@ export class Plan {
     ])
   }
 
+  /** Adds the result for the keys from the rank `first` on. */
+  addFolded(first: number, { rows, deletes, waiting }: Folded): void {
+    rows.forEach((own, key) => {
+      if (own?.length === 0) this.#add(first + key, undefined, null)
+      else if (own !== undefined) for (const row of own) this.#add(first + key, row.change, row)
+    })
+    if (!this.#hasNotes) return
+    for (const { key, change, row } of deletes)
+      if (row !== null && ++this.#moves <= DELETES_MAX) this.#add(first + key, change, row, 'moved')
+      else this.#add(first + key, change, null, 'deleted')
+    for (const { key, change } of waiting) this.addWaiting(first + key, change)
+  }
+
+  addWaiting(rank: number, change: Change): void {
+    this.#add(rank, change, change.place < 0 ? null : asItIs(change), 'waiting')
+  }
+
   /**
    * Adds a line to the plan. Without `change`, the key has no row any more. With a `state`, the line is a note: a delete or a waiting
    * change that is remembered between upserts.
    */
-  add(rank: number, change: Change | undefined, row: Row | null, state?: 'deleted' | 'moved' | 'waiting'): void {
+  #add(rank: number, change: Change | undefined, row: Row | null, state?: 'deleted' | 'moved' | 'waiting'): void {
     const rows = this.#rows
     rows.number(rank)
     rows.number(row?.change.place ?? -1)
@@ -65,11 +92,16 @@ export class Plan {
     }
     for (const [column, from] of row?.carried ?? []) {
       if (!this.#columns.has(column)) this.#columns.set(column, this.#columns.size)
-      this.#carried.number(this.#count)
+      this.#carried.number(this.lines)
       this.#carried.number(this.#columns.get(column)!)
       this.#carried.number(from.place)
     }
-    this.#count++
+    this.lines++
+    if (state !== undefined) this.notes++
+    else if (row !== null) {
+      this.isInOrder &&= row.change.place > this.#lastPlace
+      this.#lastPlace = row.change.place
+    }
   }
 
   /** Creates the table `changedOf(id)` from the plan. Each of `sources` selects a place and the columns. */
@@ -104,7 +136,9 @@ export class Plan {
       ...(this.#hasNotes ? noteColumns.map(({ name }) => `p.${name}`) : []),
       ...values,
     ]
-    const from = `${plan} p JOIN ${keysOf(id)} k ON k.${rankColumn} = p.${rankColumn} LEFT JOIN ${pool} v ON v.${placeColumn} = p.place::BIGINT`
+    // The hash table is built from the last side of a join. The values are far larger than the plan, and many of them may be superseded.
+    const lines = `(${plan} p JOIN ${keysOf(id)} k ON k.${rankColumn} = p.${rankColumn})`
+    const from = `${pool} v RIGHT JOIN ${lines} ON v.${placeColumn} = p.place::BIGINT`
     await this.#connection.run(`CREATE OR REPLACE TABLE ${changedOf(id)} AS SELECT ${list.join(', ')} FROM ${from} ${joins.join(' ')}`)
   }
 }

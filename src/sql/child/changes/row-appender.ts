@@ -52,7 +52,8 @@ export class RowAppender {
 
   /** For a BLOB, each character stands for a byte. */
   text(value: string | null): void {
-    const [{ type, data, validity, long }, row] = [this.#columns[this.#column]!, this.#row]
+    const { type, data, validity, long } = this.#columns[this.#column]!
+    const row = this.#row
     if (value === null) validity[row >> 3]! &= ~(1 << (row & 7))
     else if (!writeInline(data, row * ENTRY_BYTES, value)) long.set(row, Buffer.from(value, type === 'BLOB' ? 'latin1' : 'utf8'))
     this.#advance()

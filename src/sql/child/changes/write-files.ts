@@ -20,7 +20,7 @@ const [DICTIONARY_ENTRIES, ZSTD_LEVEL] = [2000, 1]
 
 export async function writeFiles(
   connection: DuckDBConnection,
-  { rows, columns, lost, pieces, compression }: RowsToWrite,
+  { rows, columns, lost, pieces, isInOrder = false, compression }: RowsToWrite,
 ): Promise<WrittenFile[]> {
   const all = [...columns, ...storedColumns]
   const key = keyColumn.name
@@ -44,7 +44,7 @@ export async function writeFiles(
   const files: WrittenFile[] = []
   for (const [at, start] of starts.entries()) {
     const below = at + 1 < starts.length ? ` AND ${key} < unhex('${starts[at + 1]}')` : ''
-    files.push(...(await write(`${rows} WHERE ${key} >= unhex('${start}')${below} ORDER BY ${key}`, at)))
+    files.push(...(await write(`${rows} WHERE ${key} >= unhex('${start}')${below}${isInOrder ? '' : ` ORDER BY ${key}`}`, at)))
   }
   return files
 }
