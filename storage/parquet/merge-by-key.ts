@@ -5,13 +5,16 @@
  */
 import type { RangeReader } from './byte-source.ts'
 import { NotMergeableError } from './errors.ts'
+import type { RowGroup } from './format/footer.ts'
 import { KeyOffsets } from './key-offsets.ts'
 import { finishMerged, layoutFor, mergedLayout, openMergeable, typedColumnsOf, wholeFile, writeRow } from './merge.ts'
 import type { Pauses } from './merge.ts'
 import { isCleared } from './needed-tombstones.ts'
-import { forEachOrdered, openFile } from './ordered-rows.ts'
+import { forEachOrdered, openFile, rowsOf } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
+import type { RowSpan } from './parquet-library.ts'
 import type { RowColumns } from './row-columns.ts'
+import type { RowGroupReader } from './row-group-reader.ts'
 import { isTombstone, keyAt, lengthAt, offsetAt } from './row-view.ts'
 import type { RowView } from './row-view.ts'
 import { rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
@@ -138,7 +141,15 @@ export async function mergeByKey(
   const writer = new TopicFileWriter(columns, { ...mergedLayout, ...layout }, typedColumnsOf(files))
   for (const { footer } of files) writer.addSource(footer)
   let dropped = 0
-  await forEachOrdered(files, wholeFile(layout, writer), (view, order) => {
+  // The values of a row group are not decoded if all its rows are superseded.
+  const takesWhole = async (file: OpenFile, group: RowGroup, reader: RowGroupReader): Promise<boolean> => {
+    const rows = rowsOf(file, group, layout.partitionColumn)
+    if (droppedOnly || file.deleted !== null || rows === null || rows === 'by column' || rows.count < group.rows) return false
+    const isGone = await areSuperseded(reader, rows, map, { fromOffset, endOffset })
+    if (isGone) dropped += group.rows
+    return isGone
+  }
+  await forEachOrdered(files, { ...wholeFile(layout, writer), takesWhole }, (view, order) => {
     for (const row of order) {
       const offset = offsetAt(view, row)!
       const isDropped =
@@ -155,6 +166,25 @@ const keyColumns: ReadonlySet<TopicColumn> = new Set(['offset', 'key'])
 const keyAndValueColumns: ReadonlySet<TopicColumn> = new Set(['offset', 'key', 'value'])
 /** Chunk sizes for reads of only a few columns. */
 const narrow = { chunkBytes: rowGroupBytesDefault, chunkRows: rowGroupRowsDefault, asStored: true }
+
+async function areSuperseded(
+  reader: RowGroupReader,
+  rows: RowSpan,
+  map: KeyOffsets,
+  { fromOffset, endOffset }: Pick<CollectKeysOptions, 'fromOffset' | 'endOffset'>,
+): Promise<boolean> {
+  let next = fromOffset
+  const isAll = await reader.readParts(keyColumns, rows, view => {
+    for (let row = 0; row < view.rows; row++) {
+      const offset = offsetAt(view, row)!
+      // A row whose offset is repeated does not count as dropped.
+      if (offset < next || offset >= endOffset || !isSuperseded(view, row, map)) return false
+      next = offset + 1
+    }
+    return true
+  })
+  return isAll === true
+}
 
 function isSuperseded(view: RowView, row: number, map: KeyOffsets): boolean {
   const { key } = view

@@ -69,6 +69,21 @@ describe('merging by key', () => {
     assert.equal((await parquet.countSuperseded({ file: older, keys, endOffset: 15, withTombstones: false, enough: 1 }))!.superseded, 1)
   })
 
+  test('a row group of superseded rows is dropped as a whole only within the offsets, and is written if the dropped rows are wanted', async () => {
+    const records = ['a', 'b', 'c'].map((key): Keyed => [key, 'value'])
+    const files = [await fileOf(0, records), await fileOf(3, [[null, 'no key'], ...records]), await fileOf(7, records)]
+    const { memory: keys } = KeyOffsets.create(10, 1 << 20, new SimEnv(1))
+    await parquet.collectKeys({ files, keys, fromOffset: 0, endOffset: 10 })
+    const merge = async (options: { fromOffset?: number; endOffset?: number; droppedOnly?: boolean }) => {
+      const merged = await parquet.mergeByKey({ files, compression: 'none', keys, endOffset: 10, dropTombstones: false, ...options })
+      return [merged.dropped, await offsetsOf(joinBody(merged.parquet!))]
+    }
+    assert.deepEqual(await merge({}), [6, [3, 7, 8, 9]])
+    assert.deepEqual(await merge({ fromOffset: 1 }), [5, [0, 3, 7, 8, 9]])
+    assert.deepEqual(await merge({ endOffset: 2 }), [2, [2, 3, 4, 5, 6, 7, 8, 9]])
+    assert.deepEqual(await merge({ droppedOnly: true }), [6, [0, 1, 2, 4, 5, 6]])
+  })
+
   test('nothing left is no file', async () => {
     const { memory: keys } = KeyOffsets.create(1, 1 << 20, new SimEnv(1))
     const merged = await parquet.mergeByKey({
