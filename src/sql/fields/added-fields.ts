@@ -12,7 +12,7 @@ import { typedValue } from '../sql-types.ts'
 import { isOwnName, messageColumns, namedColumns, pathText, withDescendants } from './columns.ts'
 import { decodeRows, idHeader, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
-import { JsonFields, document, holds, pointerTo, valueOf } from './json-fields.ts'
+import { JsonFields, document, holds, pointerTo, withColumns } from './json-fields.ts'
 import type { JsonColumn } from './json-fields.ts'
 import { KnownFields } from './known-fields.ts'
 import { ownNamesOf, siblingLacks, siblingsOf, spellingLacks } from './other-columns.ts'
@@ -220,8 +220,7 @@ function isClean({ invalid, hasRepeats, otherSpellings }: FoundJson): boolean {
 }
 
 async function show(job: Job, view: TopicView, { columns, hasRepeats }: FoundJson): Promise<string> {
-  const values = columns.map(column => `${valueOf(column, hasRepeats)} AS ${identifier(column.name)}`)
-  const select = `SELECT *, ${values.join(', ')} FROM (${view.select})`
+  const select = withColumns(view.select, columns, hasRepeats)
   await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${select}`)
   return select
 }

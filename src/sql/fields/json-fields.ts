@@ -4,7 +4,7 @@ import { lastValues } from '../calls.ts'
 import type { Scope } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
-import { folded, literal } from '../sql-text.ts'
+import { folded, identifier, literal } from '../sql-text.ts'
 import { pathText } from './columns.ts'
 import { isNumber, joinedStructure, withEmptyObjects } from './json-structures.ts'
 import type { Structure } from './json-structures.ts'
@@ -20,7 +20,9 @@ export interface JsonColumn {
   readonly hasLongNumbers: boolean
 }
 
-export const valueText = `ltrim(decode("value", 'replace'), chr(65279))`
+const [decoded, byteOrderMark] = [`decode("value", 'replace')`, 'chr(65279)']
+/** `ltrim` copies each text. */
+const valueText = `CASE WHEN starts_with(${decoded}, ${byteOrderMark}) THEN ltrim(${decoded}, ${byteOrderMark}) ELSE ${decoded} END`
 /** NULL unless the value is JSON, with or without a byte order mark. */
 export const document = `TRY_CAST(${valueText} AS JSON)`
 const KEYS_MAX = 1000
@@ -35,9 +37,14 @@ function documentOf(hasRepeats: boolean): string {
   return hasRepeats ? `coalesce(TRY_CAST(${lastValues}(${valueText}) AS JSON), ${document})` : document
 }
 
-/** Returns the SQL expression that extracts a field from the column `value`. */
-export function valueOf({ key, structure }: JsonColumn, hasRepeats: boolean): string {
-  return `json_transform(${documentOf(hasRepeats)} -> ${pointerTo([key])}, ${literal(JSON.stringify(structure))})`
+/** Adds the columns to a SELECT that has `value`. They are extracted together, because each extraction parses the whole message. */
+export function withColumns(select: string, columns: readonly JsonColumn[], hasRepeats: boolean): string {
+  const all = identifier('bayou fields')
+  const extracted = `json_extract(${documentOf(hasRepeats)}, [${columns.map(({ key }) => pointerTo([key])).join(', ')}]) AS ${all}`
+  const values = columns.map(
+    ({ name, structure }, at) => `json_transform(${all}[${at + 1}], ${literal(JSON.stringify(structure))}) AS ${identifier(name)}`,
+  )
+  return `SELECT * EXCLUDE (${all}), ${values.join(', ')} FROM (SELECT *, ${extracted} FROM (${select}))`
 }
 
 /** Whether these columns lose nothing of the values that have the `others`. */
