@@ -53,10 +53,18 @@ export class StoredRecord implements RecordParts {
     this.timestamp = timestampMsAt(view, row)
     this.keyStart = this.#append(view.key, row)
     this.keyEnd = out.used
-    this.valueStart = this.#values === null ? this.#append(view.value, row) : this.#appendRestored(this.#values, row)
-    this.valueEnd = out.used
     this.#readHeaders(view, row)
-    this.bytes = out.bytes
+    const { value } = view
+    // All parts must lie in one array, so the value is copied unless it is the only one.
+    if (this.#values === null && this.keyStart < 0 && this.headerCount === 0 && value !== null && isValid(value.validity, row)) {
+      this.valueStart = value.offsets[row]!
+      this.valueEnd = value.offsets[row + 1]!
+      this.bytes = value.bytes
+    } else {
+      this.valueStart = this.#values === null ? this.#append(value, row) : this.#appendRestored(this.#values, row)
+      this.valueEnd = out.used
+      this.bytes = out.bytes
+    }
     const ids = this.#ids
     const at = (view.typed?.from ?? 0) + row
     this.schemaId = ids !== undefined && levelAt(ids, at) === ids.path.length ? ids.words[at * 2] : undefined

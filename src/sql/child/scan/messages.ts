@@ -7,17 +7,16 @@ import type { DuckDBDataChunk, DuckDBVector } from '@duckdb/node-api'
 import { isValid } from '../../../../storage/parquet/arrow-views.ts'
 import { footerLength, footerTailBytes, parseFooter } from '../../../../storage/parquet/format/footer.ts'
 import type { ParquetFooter } from '../../../../storage/parquet/format/footer.ts'
-import type { RestoredValues } from '../../../../storage/parquet/restored-values.ts'
-import { restoredValuesOf } from '../../../../storage/parquet/row-group-reader.ts'
+import { restoredGroupOf } from '../../../../storage/parquet/row-group-reader.ts'
+import type { RestoredGroup } from '../../../../storage/parquet/row-group-reader.ts'
 import { bindings } from '../duckdb.ts'
 import type { Vector } from '../duckdb.ts'
 
-interface OpenGroup {
+interface OpenGroup extends RestoredGroup {
   readonly path: string
   readonly footer: ParquetFooter
   readonly start: number
   readonly end: number
-  readonly values: RestoredValues
 }
 
 export class Messages {
@@ -56,13 +55,15 @@ export class Messages {
   #groupOf(id: string, path: string, row: number): OpenGroup {
     const last = this.#open.get(id)
     if (last?.path === path && row >= last.start && row < last.end) return last
+    this.#open.delete(id)
+    last?.release()
     const fd = openSync(path, 'r')
     using _ = { [Symbol.dispose]: () => closeSync(fd) }
     const footer = last?.path === path ? last.footer : footerIn(fd)
     let end = 0
     const group = footer.rowGroups.find(({ rows }) => (end += rows) > row)!
-    const values = restoredValuesOf(footer, group, chunk => bytesIn(fd, chunk.start, chunk.end), last?.values)
-    return this.#open.set(id, { path, footer, start: end - group.rows, end, values }).get(id)!
+    const restored = restoredGroupOf(footer, group, chunk => bytesIn(fd, chunk.start, chunk.end), last?.values)
+    return this.#open.set(id, { path, footer, start: end - group.rows, end, ...restored }).get(id)!
   }
 }
 
