@@ -28,3 +28,26 @@ test('a new query is refused if its path names a branch that the elements of a l
   assert.equal(await through('$.x'), '')
   assert.doesNotMatch(await warningsOf('lengths', 'SELECT len(d) AS n FROM events'), /union/)
 })
+
+test('an object that is taken whole keeps a removed field of the records in which it was a branch', async t => {
+  const broker = (await clusterOf(t, 1)).brokers[0]!
+  const [api, registry] = [apiOf(broker), new RestClient(urlOf(broker))]
+  await registry.ok('PUT /config/events-value', { compatibility: 'NONE' })
+  await api.call('POST /topics', { name: 'events', partitions: 1 })
+  for (const [d, bytes] of [
+    [[record('A', { x: 'int', removed: 'int' })], [0, 2, 4]],
+    [a, [6]],
+  ]) {
+    const { id } = await registry.register('events-value', JSON.stringify(record('Event', { d })))
+    await send(api, 'events', [framed(id, bytes)])
+  }
+  const { records, failures } = await api.call('POST /derived-topic-trials', { sql: 'SELECT coalesce(d, NULL) AS d FROM events' })
+  assert.deepEqual(failures, [])
+  assert.deepEqual(
+    records.map(({ value }) => JSON.parse(value).d).map(({ x, removed }) => [x, removed]),
+    [
+      [1, 2],
+      [3, null],
+    ],
+  )
+})

@@ -8,6 +8,7 @@ import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import { parsedSchemaKey, partsOf, schemaKey, unmarkedMark } from '../../../storage/values/auto/marks.ts'
 import type { Move } from '../../../storage/values/auto/moves.ts'
 import { readingOf, versionIn, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
+import { resolve } from '../../../storage/values/auto/resolution.ts'
 import { groupAt } from '../../../storage/values/documents/groups.ts'
 import type { Reading } from '../../../storage/values/auto/readings.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
@@ -17,6 +18,7 @@ import { schemaColumn, withoutColumns } from '../../../storage/values/value-fiel
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import { columnsOf, stepsOf } from '../child/derive/relations.ts'
 import type { DeriveCalls, Query } from '../derive/calls.ts'
+import { withSchemaColumns } from '../derive/decoded-fields.ts'
 import { SqlError, undefinedIfInvalid } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { identifier } from '../sql-text.ts'
@@ -133,14 +135,21 @@ async function refsIn(job: Job, { table, rows }: TopicView): Promise<SchemaRef[]
 }
 
 /** Returns how a table reads the Avro schemas of a derived topic's source, of which the newest comes first. */
-async function readingsOf(schemas: readonly KnownSchema[]): Promise<Reading[]> {
+async function readingsOf(schemas: readonly KnownSchema[]): Promise<(Reading & { readonly writer: Layout })[]> {
   const avro = schemas.flatMap(schema => (typeof schema === 'object' && schema.format === 'avro' ? withDeclaredTypes(schema) : []))
-  const readings: Reading[] = []
+  const readings = []
   for (const writer of avro.length < 2 ? [] : avro) {
     const reader = avro.find(other => versionIn(other, writer) !== null) ?? writer
-    readings.push(await cachedReadingOf(0, writer, new Map([[schemaKey('value', 0), reader]])))
+    readings.push({ ...(await cachedReadingOf(0, writer, new Map([[schemaKey('value', 0), reader]]))), writer })
   }
   return readings
+}
+
+/** Adds the columns that a derived topic needs for older records, whose removed fields a table has only below their former branches. */
+export async function withMergedBranches(fields: readonly ValueField[], schemas: readonly KnownSchema[]): Promise<readonly ValueField[]> {
+  const narrowed = (await readingsOf(schemas)).filter(({ moves }) => moves.length > 0)
+  const merged = narrowed.map(({ writer, reader }) => resolve(writer, { ...reader, queried: 'older' }))
+  return merged.length === 0 ? fields : withSchemaColumns(fields, merged)
 }
 
 /** Whether releases before 0.10.0 may have given a query other values in these columns. They merged no branches, and wrapped a single one twice. */

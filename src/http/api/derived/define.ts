@@ -26,7 +26,7 @@ import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { schemasOf, valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { readsDefaults } from '../../../sql/derive/upgrade.ts'
 import { SqlError } from '../../../sql/errors.ts'
-import { refuseFormerBranches } from '../../../sql/fields/former-unions.ts'
+import { refuseFormerBranches, withMergedBranches } from '../../../sql/fields/former-unions.ts'
 import type { Job } from '../../../sql/job.ts'
 import { records, viewOf } from '../../../sql/views.ts'
 import type { BrokerContext } from '../broker/context.ts'
@@ -189,7 +189,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   const unlimited = { topic: topic.name, config: { ...config, columnsMax: SCHEMA_COLUMNS_MAX }, table: null }
   const schemaIds = [...new Set(ids)].slice(0, SCHEMAS_MAX)
   const schemas = await Promise.all(schemaIds.map(async id => (await layouts.byRef(id)).schema))
-  const fields = withDecodedFields(valueFieldsOf(metadata), schemas)
+  const fields = withDecodedFields(await withMergedBranches(valueFieldsOf(metadata), schemas), schemas)
   const held = sample.batch === null ? 0 : await heldBy(topic, context)
   // Typing whole messages takes long, but only what the query names is typed of the larger sample.
   const isCut = sql !== null && sample.records < Math.min(held, SAMPLE_RECORDS) && sample.formats.includes('JSON')
