@@ -9,7 +9,7 @@ import { isMirror } from '../../../storage/journal/links.ts'
 import { obstacleTo } from '../../../storage/journal/obstacles.ts'
 import { countOf, positionsOf, runsOf } from '../../../storage/parquet/positions.ts'
 import { Serial } from '../../../storage/tasks/serial.ts'
-import type { TopicId, Uuid } from '../../../storage/types.ts'
+import type { Offset, TopicId, Uuid } from '../../../storage/types.ts'
 import { hasDiverged } from '../halted-mirrors.ts'
 import { topicsOfLink } from '../mirror-changes.ts'
 import type { LinkedTopic } from '../mirror-changes.ts'
@@ -31,6 +31,8 @@ export class ErasureSync {
   problem: string | null = null
   readonly #context: LinkContext
   readonly #rounds = new Serial()
+  /** For each erasure that waits in `#hasCaughtUp`: the ends of its topic at the source when the link first saw it. */
+  readonly #sourceEnds = new Map<Uuid, readonly Offset[]>()
 
   constructor(context: LinkContext) {
     this.#context = context
@@ -63,7 +65,9 @@ export class ErasureSync {
     const mirrors = new Map(topics.map(topic => [topic.mirror.sourceId!, topic]))
     const ended: Uuid[] = []
     let failure: unknown
-    for (const erasure of await this.#ask(mirrors, [])) {
+    const erasures = await this.#ask(mirrors, [])
+    for (const id of this.#sourceEnds.keys()) if (!erasures.some(erasure => erasure.id === id)) this.#sourceEnds.delete(id)
+    for (const erasure of erasures) {
       const topic = mirrors.get(erasure.topicId)
       if (topic === undefined || journal.state.erasures.has(erasure.id)) continue
       if ((await readReceipt(engine.store, { topicId: topic.id, id: erasure.id })) !== null) ended.push(erasure.id)
@@ -83,6 +87,19 @@ export class ErasureSync {
     return erasures
   }
 
+  /** Whether the mirror's `ends` have reached those that the source had after it began an erasure. Rejects with SourceError. */
+  async #hasCaughtUp(id: Uuid, { name }: LinkedTopic, ends: readonly Offset[]): Promise<boolean> {
+    const { source } = this.#context
+    if (!this.#sourceEnds.has(id)) {
+      const { topics } = await source.metadata([name])
+      const found = (await source.offsets([...topics.values()], 'end')).get(name)
+      if (!Array.isArray(found) || found.length === 0)
+        throw found instanceof SourceError ? found : new SourceError(`the source has no offsets for the topic ${name}`)
+      this.#sourceEnds.set(id, found)
+    }
+    return this.#sourceEnds.get(id)!.every((end, partition) => end <= (ends[partition] ?? 0))
+  }
+
   /** Begins to repeat an erasure in a mirror. Does nothing if it has to wait for a later round. */
   async #begin({ id, condition, positions: listed }: Erasure, topic: LinkedTopic): Promise<void> {
     const { engine, journal, env, scope, log, link } = this.#context
@@ -96,6 +113,10 @@ export class ErasureSync {
     // Wait until these offsets are flushed here: a fetch from before the erasure may still deliver their records, and erasing beyond the
     // end would hit new records after a forced promotion.
     if (topic.mirror.state !== 'stopped' && runs.some(({ partition, last }) => last >= (ends[partition] ?? 0))) return
+    const earlier = earlierChoices.find(choice => choice === condition)
+    // In a mirror that is behind, an erased record can be the newest of its key although the source has a later one. The earlier records
+    // of that key, which the source keeps, would be erased here.
+    if (earlier === 'erase' && topic.mirror.state !== 'stopped' && !(await this.#hasCaughtUp(id, topic, ends))) return
     const copied = runs.map(run => ({ ...run, last: Math.min(run.last, (ends[run.partition] ?? 0) - 1) }))
     const positions = positionsOf(copied.filter(({ first, last }) => first <= last))
     const [name, principal, records] = [{ id, topicId: topic.id }, `Link:${link().name}`, countOf(positions)]
@@ -105,7 +126,7 @@ export class ErasureSync {
       requestedMs: Math.floor(env.clock.now()),
       requestedBy: principal,
       condition: condition === 'key' ? 'key' : 'where',
-      earlier: earlierChoices.find(choice => choice === condition),
+      earlier,
       records,
       warnings: 0,
       clusterId: engine.clusterId,
