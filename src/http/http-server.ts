@@ -45,8 +45,9 @@ export async function startHttpServer(options: HttpOptions): Promise<HttpServer>
   }
   pace(app.server, certificates === null ? 'connection' : 'secureConnection', gate)
   app.server.on('connection', (socket: Socket) => gate.connections.accept(socket))
-  // For the name localhost, fastify would open a second server, whose connections would bypass the two hooks above.
-  const host = address.host === 'localhost' ? (await lookup(address.host)).address : address.host
+  // For the name localhost, fastify would open a second server, whose connections would bypass the two hooks above. Clients of
+  // that name try both addresses, but the command line and many others name 127.0.0.1.
+  const host = address.host === 'localhost' ? (await lookup(address.host, { order: 'ipv4first' })).address : address.host
   await app.listen({ host, port: address.port })
   const bound = app.server.address()
   const port = typeof bound === 'object' && bound !== null ? bound.port : address.port

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import dns from 'node:dns'
+import dnsPromises from 'node:dns/promises'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
+import { syncBuiltinESMExports } from 'node:module'
 import { connect } from 'node:net'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
@@ -195,4 +197,16 @@ test('if localhost has two addresses, each answers or refuses the connection', a
     )
     assert.ok(outcome === 200 || outcome === 'connect', host)
   }
+})
+
+test('localhost is served at 127.0.0.1 also if the system prefers ::1', async t => {
+  const mocked = t.mock.method(dnsPromises, 'lookup', async (_, options) =>
+    options?.order === 'ipv4first' ? { address: '127.0.0.1', family: 4 } : { address: '::1', family: 6 },
+  )
+  syncBuiltinESMExports()
+  const get = await start(t, {}, undefined, 'localhost').finally(() => {
+    mocked.mock.restore()
+    syncBuiltinESMExports()
+  })
+  assert.equal((await get('/health/live')).status, 200)
 })
