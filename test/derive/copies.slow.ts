@@ -178,6 +178,20 @@ test('fields that a query passes on', async t => {
     assert.equal((await upgrade({ compiler: undefined, rules: undefined })).sources[0].bare, undefined)
   })
 
+  await t.test('values that only look as if they had schema ids do not repeat a step for each hundred of them', async () => {
+    const values = Array.from({ length: 2000 }, (_, at) => Buffer.from([0, 1, 0, at >> 8, at & 255, 7]))
+    for (const [sql, rows] of [
+      ['SELECT * FROM t WHERE partition = 0', values.length],
+      ['SELECT id FROM t WHERE partition > 0', 0],
+    ] as const) {
+      const { step } = await compiled(job, sql, { t: [{ id: 1 }] })
+      const derive = t.mock.method(job, 'derive')
+      const result = await step(values)
+      assert.deepEqual([result.rows.length, result.failed, derive.mock.callCount()], [rows, [], 2], sql)
+      derive.mock.restore()
+    }
+  })
+
   await t.test('a cast declares a field, and a tombstone of a filter has no header of its record', async () => {
     const { plan, run: step } = await compiled(job, "SELECT key, headers, n::INT + 1 AS n FROM t WHERE t.kind::VARCHAR = 'a'", {
       t: [{ id: 1 }],

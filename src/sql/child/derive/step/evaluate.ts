@@ -3,6 +3,7 @@ import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { deserialize } from 'node:v8'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { ValueTooLongError } from '../../../../../storage/values/printed-bytes.ts'
+import { wantedMax } from '../../../../../storage/values/schema/schema-dispatch.ts'
 import { noNotes } from '../../../derive/calls.ts'
 import type { Failure, DerivationStep, StepResult } from '../../../derive/calls.ts'
 import type { StepOptions } from '../../../derive/evaluator.ts'
@@ -58,6 +59,8 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
   const failures: Failure[] = []
   let result: StepResult = { ...nothing, failures }
   const examples: [partition: number, offset: number][] = []
+  // Arbitrary bytes can look like as many ids as there are records. After so many unknown ones, only a copy is worth further lookups.
+  let needsSchemas = [...options.schemas!.byRef.values()].filter(schema => schema === 'unknown-schema').length < wantedMax
   let [done, inARow, namesNoted] = [0, step.failuresBefore, 0]
   records.forEach((record, row, partition) => {
     const isBeyond = row >= outcome.end || batches.bytes > OUTPUT_BYTES_MAX
@@ -65,7 +68,10 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
     if (!isBeyond && record.valueStart >= 0) {
       if (isChecked(row) && check(record, row, yields(row)) === undefined && members.fault) outcome.faults.set(row, members.fault)
       const unread = read && yields(row) ? read(record, row, true) : undefined
-      if (unread !== undefined && shape.copies !== undefined) outcome.faults.set(row, unreadFault(unread, step.explains))
+      if (unread !== undefined && shape.copies !== undefined) {
+        outcome.faults.set(row, unreadFault(unread, step.explains))
+        needsSchemas = true
+      }
     }
     const kind = isBeyond || outcome.faults.has(row) ? null : batches.add(record, partition, outcome.rows, row)
     const fault = isBeyond ? undefined : kind === null ? outcome.faults.get(row) : { kind }
@@ -84,6 +90,6 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
     done++
     return true
   })
-  if (documents.wanted.length > 0) return { ...nothing, wanted: documents.wanted }
+  if (needsSchemas && documents.wanted.length > 0) return { ...nothing, wanted: documents.wanted }
   return { ...result, records: done, failuresInARow: inARow, notes: { ...copier.noteTaker.notes, examples }, batches: batches.finish() }
 }
