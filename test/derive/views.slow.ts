@@ -104,8 +104,10 @@ test('names and masks in queries', async t => {
       assert.equal((await rowOf(`WITH m AS (SELECT id, NULL AS key FROM t) SELECT ${select} FROM m`)).key, null)
   })
 
-  await t.test('an inner column of that name which the query reads is no mask', async () => {
+  await t.test('an inner column of that name which the query reads, or splits from a pair, is no mask', async () => {
     const unmasked = [
+      `WITH p AS (SELECT split_part(pair, '=', 1) AS key, split_part(pair, '=', 2) AS v FROM ${pairs}) SELECT v FROM p`,
+      `WITH p(headers, v) AS (SELECT split(pair, '=')[1], split(pair, '=')[2] FROM ${pairs}) SELECT v FROM p`,
       `WITH p AS (SELECT split_part(pair, '=', 1) AS key, split_part(pair, '=', 2) AS v FROM ${pairs}) SELECT v FROM p WHERE key = 'a'`,
       `WITH p(headers, v) AS (SELECT split(pair, '=')[1], split(pair, '=')[2] FROM ${pairs}) SELECT v, headers AS h FROM p`,
       'SELECT key AS pseudonym FROM (SELECT md5(key) AS key FROM t)',

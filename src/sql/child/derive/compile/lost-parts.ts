@@ -2,7 +2,7 @@
 import type { SourceShape } from '../../../derive/plan.ts'
 import { recordAlias } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
-import { argumentsOf, castTypeOf, flowOf, isNull, literalOf, namesIn, nodesOf } from '../tree.ts'
+import { aliasOf, argumentsOf, castTypeOf, flowOf, isNull, literalOf, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 type Columns = readonly { readonly name: string }[]
@@ -27,11 +27,21 @@ export function shadowedIn(
 /** For a query whose rows get the parts that it does not select. `query` is the tree as it was written. */
 export function lostMaskIn(query: Node, columns: Columns, sources: readonly SourceShape[]): string | undefined {
   const [nodes, { flowing }] = [[...nodesOf(query)], flowOf(query)]
-  const items = nodes.flatMap(({ select_list: list = [], from_table: from }) => (flowing.has(from) ? list : []))
+  const lists = nodes.flatMap(({ select_list: list = [], from_table: from }) => (flowing.has(from) ? [list] : []))
+  const items = lists.flat()
   // A list of names, or the first branch of a union, renames columns by their place. So they may well reach the result.
   const namesOf = (node: Node): string[] | undefined => node.column_name_alias ?? (node['aliases'] as string[] | undefined)
   const placed = new Set(nodesOf(nodes.map(node => (node.type === 'SET_OPERATION_NODE' ? node.children!.slice(1) : namesOf(node) && node))))
-  const listed = nodes.flatMap(node => (flowing.has(node) ? (namesOf(node) ?? []) : []))
+  // A SELECT that splits the elements of an unnested list into several pieces means no mask by the name of one.
+  const unnested = nodes.filter(node => /^unnest$/i.test((node.function ?? node).function_name ?? ''))
+  const isPiece = (value: Node | undefined): boolean =>
+    unnested.some(node => folded(namesOf(node)?.[0] ?? aliasOf(node)) === splitBy(value)) &&
+    lists.some(list => list.includes(value!) && list.some(item => item !== value && splitBy(item) === splitBy(value)))
+  const listed = nodes.flatMap(node => {
+    const inner = ((node['query_node'] as Node | undefined) ?? node.subquery?.node)?.select_list ?? []
+    const hasPlaces = inner.every(item => item.class !== 'STAR')
+    return flowing.has(node) ? (namesOf(node) ?? []).filter((_, at) => !hasPlaces || !isPiece(inner[at])) : []
+  })
   const isLost = (part: string): boolean => {
     if (columns.some(({ name }) => folded(name) === part)) return false
     const isPart = (name = ''): boolean => [part, `${recordAlias}.${part}`].includes(folded(name))
@@ -48,7 +58,10 @@ export function lostMaskIn(query: Node, columns: Columns, sources: readonly Sour
     const isRead = namesIn(others).flat().some(isPart) || renames.some(({ key }) => isPart(key.column))
     // A branch of a union may pad a column that the query reads.
     const isPadded = isRead && nodes.some(({ type }) => type === 'SET_OPERATION_NODE')
-    return (values.some(isNull) && !isPadded) || ((values.some(value => isNull(value) || !placed.has(value)) || isGiven) && !isRead)
+    return (
+      (values.some(isNull) && !isPadded) ||
+      ((values.some(value => isNull(value) || !(placed.has(value) || isPiece(value))) || isGiven) && !isRead)
+    )
   }
   return shadowedIn(query, columns, sources, ({ alias = '' }) => folded(alias)) ?? ['key', 'headers'].find(isLost)
 }
@@ -61,4 +74,10 @@ function ownNameOf(node: Node): string | undefined {
   // The parser takes `->` for a lambda.
   const takesMember = /^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(node.function_name ?? node.type ?? '')
   return takesMember ? literalOf(last)?.text : node.column_names?.at(-1)
+}
+
+/** The name of the column from which an expression splits a piece. */
+function splitBy(node: Node = {}): string | undefined {
+  if (node.type === 'ARRAY_EXTRACT') return splitBy(node.children![0])
+  return /split|regexp_extract/i.test(node.function_name ?? '') ? argumentsOf(node)[0]?.column_names?.map(folded).at(-1) : undefined
 }
