@@ -19,6 +19,8 @@ const ofBytes = {
   'hex(coalesce(ping::BLOB, child::BLOB))': '',
   'hex((kids::BLOB[])[1])': '0803',
   'bit_length(child::BIT)': 16,
+  'array_length(kids)': 1,
+  'cardinality(named)': 1,
   "hex((named::MAP(VARCHAR, BLOB))['k'])": '0804',
   '[hex(k) FOR k IN kids::BLOB[]]': ['0803'],
   'list_transform(items::STRUCT(a BLOB)[], lambda i: hex(i.a))': ['0805'],
@@ -94,6 +96,7 @@ test('uses of recursive parts', async t => {
       await assertRow(`SELECT id, kids[1].id AS kid FROM t ${rest}`, { id: 1, kid: 3 })
     for (const rest of [
       "WHERE child <> ''",
+      "WHERE child = '\\x08\\x02'",
       "WHERE nullif(ping, '') IS NULL",
       "WHERE child = unhex('0802')",
       "WHERE child IN (SELECT unhex('0802'))",
@@ -161,6 +164,17 @@ test('uses of recursive parts', async t => {
     assert.deepEqual(hints, { child: 'text', kids: 'map', 'kids.*': 'text', raw: 'base64', h: 'text', doc: null })
   })
 
+  await t.test('other JSON beside a part keeps its columns in the table', async () => {
+    for (const rest of [', child FROM t WHERE child IS NOT NULL', ", child ->> 'id' AS c FROM t", ' FROM t WHERE child.id > 0'])
+      assert.equal((await resultOf(`SELECT json_object('a', id) AS doc${rest}`)).hints.doc, null, rest)
+    for (const sql of [
+      'SELECT s.id::JSON AS id FROM (FROM t) s WHERE child.id > 0',
+      'SELECT * REPLACE (id::JSON AS id) FROM t WHERE child.id > 0',
+      'SELECT id::JSON AS id, child FROM t UNION ALL SELECT id::JSON, ping FROM t',
+    ])
+      assert.equal((await resultOf(sql)).hints.id, null, sql)
+  })
+
   await t.test('a computed part has its JSON and its hint, whatever syntax carries it', async () => {
     const [inList, item] = [
       { x: 'map', 'x.*': 'text' },
@@ -173,6 +187,11 @@ test('uses of recursive parts', async t => {
       ["[i FOR i IN items IF i.n = 0][1].a ->> 'id' AS x FROM t", '5', { x: 'text' }],
       ['struct_pack(child, n := id) AS x FROM t', { child: part(2), n: 1 }, { 'x.child': 'text', 'x.n': null }],
       ['to_json(child) AS x FROM t', part(2), { x: 'text' }],
+      ['s.* FROM (SELECT {x: child} AS s FROM t)', part(2), { x: 'text' }],
+      ['to_json(kids) AS x FROM t', [part(3)], { x: 'text' }],
+      ["i -> 'a' AS x FROM t, unnest(items) u(i)", part(5), { x: 'text' }],
+      ['x FROM (SELECT to_json(child) FROM t) s(x)', part(2), { x: 'text' }],
+      ["'1'::JSON AS x FROM t WHERE id < 0 UNION ALL SELECT to_json(child) FROM t", part(2), { x: 'text' }],
       ["json_object('c', child -> 'id') AS x FROM t", { c: 2 }, { x: 'text' }],
       ['map_entries(MAP {child: 1})[1].key AS x FROM t', part(2), { x: 'text' }],
       ["map_from_entries([{k: 'k', v: i.a} FOR i IN items]) AS x FROM t", { k: part(5) }, inList],

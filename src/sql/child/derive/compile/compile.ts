@@ -20,7 +20,7 @@ import { shadowedIn } from './lost-parts.ts'
 import { outlineOf } from './outlines.ts'
 import { partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
-import { checkJsonUses, withForms } from './part-uses.ts'
+import { checkJsonUses, reachOfParts, withForms } from './part-uses.ts'
 import type { Access } from './passed-fields.ts'
 import { printed } from '../print.ts'
 import { probeOf } from './probes.ts'
@@ -240,7 +240,10 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
       outputs,
       widened,
       given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
-      shapes.some(({ fields }) => hasDecodedFields(fields)),
+      reachOfParts(
+        written,
+        given.flatMap(({ fields }) => fields),
+      ),
     ),
     outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
     declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),

@@ -10,13 +10,13 @@ import { leavesOf } from './outputs.ts'
 import type { Output, RecordParts } from './outputs.ts'
 import { isFurther, itemOf, writtenName } from '../typed-fields.ts'
 
-/** `widened` is what the query returns if its integer fields have fractions. `hasParts` says that computed JSON may have recursive parts. */
+/** `widened` is what the query returns if its integer fields have fractions. `hasParts` tells the columns that may have recursive parts. */
 export function leavesIn(
   { members }: RecordParts,
   outputs: readonly Output[],
   widened: readonly Output[],
   sources: readonly Required<Pick<SourceShape, 'fields' | 'copies'>>[],
-  hasParts: boolean,
+  hasParts: (column: string) => boolean,
 ): Leaf[] {
   const whole = outputs.find(({ name, type }) => folded(name) === 'value' && type.typeId === duckdb.DuckDBTypeId.STRUCT)
   const roots = whole === undefined ? members.map(one => ({ ...one, root: [one.field] })) : [{ ...whole, root: [] }]
@@ -31,7 +31,7 @@ export function leavesIn(
         hint,
         mayWiden: hint !== others[at]?.hint,
       }
-      const isPart = written.some(one => (one === undefined ? hint === null && hasParts : one.isPart))
+      const isPart = written.some(one => (one === undefined ? hint === null && hasParts(name) : one.isPart))
       if (!isPart || opaque === undefined) return leaf
       // A recursive part becomes a text, since the paths of a tree would use up all columns. In a list, it is a map of texts.
       const text = { ...leaf, hint: 'text', path: opaque === 'value' ? leaf.path : [...leaf.path, '*'] }

@@ -2,12 +2,14 @@
  * Expressions get a recursive or empty part as JSON, unless the query takes its bytes right at its name, as in `md5(child)` (ADR 24). A query
  * that would hash or compare the JSON where it may mean the bytes is refused.
  */
+import { jsonOrUndefined } from '../../../../../storage/json/json-or-undefined.ts'
+import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import type { UsedField } from '../../../derive/plan.ts'
 import type { SqlError } from '../../../errors.ts'
 import { folded } from '../../../sql-text.ts'
 import { isCast, typeOf } from '../bound-plan.ts'
 import type { Application, PlanNode } from '../bound-plan.ts'
-import { argumentsOf, call, cast, castTypeOf, itemsOf, nameOf, nodesOf, refusal, selectsOf } from '../tree.ts'
+import { argumentsOf, call, cast, castTypeOf, column, itemsOf, nameOf, namesIn, nodesOf, refusal, selectsOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import type { Output } from './outputs.ts'
 import { replace, testedBy } from './text-syntax.ts'
@@ -21,7 +23,10 @@ const COMBINES = /^(COMPARE_\w+|LOGICAL_\w+_JOIN|[^\w-]+|((list|array)_)?(contai
 /** Returns the operands of these nodes that need no JSON. */
 export function formsIn(nodes: readonly Node[]): Map<Node, Form> {
   const as = (form: Form, operands: readonly Node[]) => operands.map(operand => [operand, form] as const)
-  return new Map([...as('presence', nodes.flatMap(testedBy)), ...as('bytes', nodes.flatMap(takenAsBytesBy))])
+  const tested = nodes.flatMap(node =>
+    /^(array_length|cardinality)$/i.test(node.function_name ?? '') ? argumentsOf(node) : testedBy(node),
+  )
+  return new Map([...as('presence', tested), ...as('bytes', nodes.flatMap(takenAsBytesBy))])
 }
 
 /** Returns a function that sets `isDecoded` on the parts in a field. One that is only tested stays bytes, which need no decoding. Throws SqlError. */
@@ -34,6 +39,35 @@ export function withForms(fieldsAs: (form: Form) => readonly UsedField[]): (fiel
     return field.isDecoded === true ? { ...field, isDecoded: json.has(field) || (copied.has(field) && !bytes.has(field)) } : field
   }
   return typed
+}
+
+/** Returns a test of whether a result column may be computed from a part. A name has the same meaning in all subqueries. */
+export function reachOfParts(query: Node, fields: readonly UsedField[]): (column: string) => boolean {
+  const holdersIn = (some: readonly UsedField[]): UsedField[] =>
+    some.flatMap(field => (hasDecodedFields([field]) ? [field, ...(typeof field.type === 'object' ? holdersIn(field.type) : [])] : []))
+  const holders = new Set(holdersIn(fields).map(({ name }) => folded(name)))
+  const derived = new Set(holdersIn(fields).flatMap(({ name, isDecoded }) => (isDecoded === true ? folded(name) : [])))
+  // Another member of an object that has a part is no part.
+  const isReached = (path: readonly string[]): boolean => holders.has(folded(path.at(-1)!)) || path.some(name => derived.has(folded(name)))
+  for (let known = 0; known < derived.size;) {
+    known = derived.size
+    for (const [name, value] of nodesOf(query).flatMap(namedBy)) if (namesIn([...nodesOf(value)]).some(isReached)) derived.add(folded(name))
+  }
+  // A column without an alias has its expression for a name.
+  return result => [result, ...result.split(/\W+/)].some(word => word !== '' && isReached([word]))
+}
+
+/** Returns the names that a node gives, each with the syntax of its value. A list of names gets all that its table has. */
+function namedBy(node: Node): (readonly [name: string, value: Node | undefined])[] {
+  const alias = node.class === undefined && node.function === undefined ? (node['name'] as string | undefined) : node.alias
+  const names = [alias ?? [], node.column_name_alias ?? [], (node['aliases'] as string[] | undefined) ?? []].flat()
+  const [first = [], ...others] = selectsOf(node).map(({ select_list: items = [] }) => items)
+  return [
+    ...names.map(name => [name, node] as const),
+    ...(node.replace_list ?? []).map(({ key, value }) => [key, value] as const),
+    ...(node.rename_list ?? []).map(({ key, value }) => [value, column(key.column)] as const),
+    ...others.flatMap(items => first.map((item, at) => [nameOf(item), items[at]] as const)),
+  ]
 }
 
 /** For a query whose expressions get a part as JSON. A plan does not tell that from other JSON, so any counts. Throws SqlError. */
@@ -56,6 +90,8 @@ function takesJsonForBytes(applied: Application): boolean {
   const given = applied.operands.map((one): PlanNode => (one.type === 'OPERATOR_CAST' && !isCast(applied) ? one.children![0]! : one))
   if (!given.some(one => nodesOf(typeOf(one)).some(({ alias }) => alias === 'JSON'))) return false
   if (isCast(applied)) return applied.result!.id !== 'VARIANT' && isBytesType(applied.result) && !isBytesType(typeOf(given[0]!))
+  const isOtherText = ({ value }: PlanNode): boolean => typeof value?.value === 'string' && jsonOrUndefined(value.value) === undefined
+  if (/^(COMPARE_\w+|[!=<>]+)$/.test(applied.name) && given.some(isOtherText)) return true
   // The empty text is no JSON, but the bytes of an empty message.
   const hasBytes = given.some(one => typeOf(one).id === 'BLOB' || nodesOf(one).some(({ value }) => value === ''))
   return TAKES_BYTES.test(applied.name) || (hasBytes && COMBINES.test(applied.name))
