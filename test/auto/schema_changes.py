@@ -80,7 +80,7 @@ def shown(type, value, bytes_of=str.encode):
     if type["kind"] == "decimal" or (re.search("int|long|fixed", type["kind"]) and isinstance(value, str)):
         return decimal.Decimal(str(value))
     # A FLOAT is printed with the fewest digits that identify it.
-    if type["kind"] == "float" and isinstance(value, decimal.Decimal):
+    if type["kind"] == "float" and isinstance(value, (decimal.Decimal, int)):
         return struct.unpack("f", struct.pack("f", value))[0]
     return normal(type, value) if type["kind"] in ("date", "timestamp") else value
 
