@@ -156,7 +156,10 @@ test('fields that a query passes on', async t => {
 
   await t.test('a later field with the name of a part of the record fails a query that may mean it', async () => {
     const failed = async (sql: string, known: unknown[], ...later: unknown[]) => (await run(sql, known, later)).failed
-    const [known, timed] = [[{ id: 1 }], [{ id: 2 }, { id: 3, Timestamp: 7 }, { id: 4, timestamp: null }, { inner: { timestamp: 7 } }]]
+    const [known, timed] = [
+      [{ id: 1 }],
+      [{ id: 2 }, { id: 3, Timestamp: 7 }, { id: 4, timestamp: null }, { timestamp: {} }, { inner: { timestamp: 7 } }],
+    ]
     for (const where of ['timestamp IS NOT NULL', 'timestamp IS NULL'])
       assert.deepEqual(await failed(`SELECT * FROM t WHERE ${where}`, known, ...timed), ['1 name timestamp'])
     for (const sql of ['SELECT * FROM t AS record WHERE record.timestamp IS NOT NULL', 'SELECT id, id AS timestamp FROM t'])

@@ -5,7 +5,7 @@
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import type { Failure } from '../../../derive/calls.ts'
 import type { SourceShape } from '../../../derive/plan.ts'
-import { FieldLocator, NoteTaker } from './field-locator.ts'
+import { FieldLocator, NoteTaker, isEmpty } from './field-locator.ts'
 import { Field } from './member-finder.ts'
 
 export class NewMembers {
@@ -29,7 +29,7 @@ export class NewMembers {
     const { leftOut } = this.#notes
     this.#notes.nextRecord(true)
     if (!this.#locator.read(bytes, start, end)) return false
-    const namesake = this.#namesakes.find(field => this.#locator.has(field))
+    const namesake = this.#namesakes.find(field => this.#locator.has(field) && !isEmpty(bytes, field.start, field.end))
     const grown = this.#objects.find(([field, known]) => {
       this.#out.used = 0
       this.#out.reserve(end - start)
