@@ -111,18 +111,8 @@ export function appendZstdContent(frame: Uint8Array, output: OutputBuffer, maxBy
  */
 export function sizedZstdContent(frame: Uint8Array, size: number): Uint8Array | null {
   // With space for one more byte, the end is reached in one step.
-  const bytes = Buffer.allocUnsafeSlow(size + 1)
-  const length = writeZstdContent(frame, size, bytes, 0)
-  return length === null ? null : bytes.subarray(0, length)
-}
-
-/**
- * Writes the content of one complete frame to `target` at `at`, cut off behind `size + 1` bytes. Returns the length of that, or null if Node
- * does not allow it. Throws the errors of `node:zlib`.
- */
-export function writeZstdContent(frame: Uint8Array, size: number, target: Buffer<ArrayBuffer>, at: number): number | null {
-  const output = { bytes: target, length: at, reserve: () => undefined }
-  return decoders.run(SIZED_KEY, frame, output, size + 1, at + size) ? output.length - at : null
+  const output = { bytes: Buffer.allocUnsafeSlow(size + 1), length: 0, reserve: () => undefined }
+  return decoders.run(SIZED_KEY, frame, output, size + 1, size) ? output.bytes.subarray(0, output.length) : null
 }
 
 /** Returns one frame with its content size and a checksum, in memory of its own. Its bytes depend only on the input and the level. */

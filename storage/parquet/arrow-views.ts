@@ -36,7 +36,6 @@ export interface ListView {
   readonly length: number
   readonly validity: Validity | null
   readonly offsets: Int32Array
-  readonly elementValidity: Validity | null
   readonly fields: ReadonlyMap<string, ColumnView>
 }
 
@@ -147,14 +146,11 @@ function listView(
   const element = at.schema(elementSchema)
   if (element.format !== '+s') throw new UnsupportedColumnError(name, `list of ${element.format}`)
   const struct = at.array(array.children[0]!)
-  const bits = struct.buffers[0] ?? 0
-  const elementValidity =
-    bits === 0 || struct.nulls === 0 ? null : { bits: at.bytes(bits, (struct.offset + struct.length + 7) >> 3), from: struct.offset }
   const fields = new Map<string, ColumnView>()
   element.children.forEach((child, i) => {
     fields.set(at.schema(child).name, viewOf(at, at.array(struct.children[i]!), child, struct.offset, struct.length))
   })
-  return { kind: 'list', ...list, elementValidity, fields }
+  return { kind: 'list', ...list, fields }
 }
 
 /** Returns the low words of 64-bit offsets, which are enough because the memory of the library has 32-bit addresses. */

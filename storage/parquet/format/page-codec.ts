@@ -7,7 +7,7 @@
 import { gunzipSync, zstdDecompressSync } from 'node:zlib'
 import { CODEC_SNAPPY } from '../../../protocol/records/batch.ts'
 import { compressSnappyBlock, decompress, isOneZstdFrame } from '../../../protocol/records/compression.ts'
-import { checkedZstdFrame, sizedZstdContent, writeZstdContent } from '../../../protocol/records/zstd-contexts.ts'
+import { checkedZstdFrame, sizedZstdContent } from '../../../protocol/records/zstd-contexts.ts'
 import { release } from '../release.ts'
 import { numberField, patched, readThriftPrefix, structField, thriftType, i32Field, writeThriftStruct } from './thrift-compact.ts'
 import type { ThriftStruct } from './thrift-compact.ts'
@@ -108,15 +108,6 @@ export function plainBody(struct: ThriftStruct, body: Uint8Array, codec: number)
   plain.set(body.subarray(0, levels))
   plain.set(values, levels)
   return plain
-}
-
-/** Like `plainBody`, for a page of version 1 whose declared size is valid. `target` must have space for one byte more at `at`. */
-export function plainBodyInto(struct: ThriftStruct, body: Uint8Array, codec: number, target: Buffer<ArrayBuffer>, at: number): void {
-  const size = numberField(struct, pageHeader.uncompressedBytes)!
-  if (codec === parquetCodec.zstd && isOneZstdFrame(body) && writeZstdContent(body, size, target, at) === size) return
-  const plain = plainBody(struct, body, codec)
-  if (plain.length !== size) throw new RangeError('a Parquet page has not its declared size')
-  target.set(plain, at)
 }
 
 function decompressed(bytes: Uint8Array, codec: number, size: number): Uint8Array {

@@ -30,8 +30,6 @@ const powersOfTen = Float64Array.from({ length: exactDigits + 8 }, (_, exponent)
 export interface FoundNumber extends TextEnd {
   isWhole: boolean
   value: number
-  /** Exact value of a whole number beyond 2^53, else null. */
-  large: bigint | null
   /** A whole number beyond 64 bits. */
   isHuge: boolean
   /** `value` is not exact: it differs from the written integer, or from one of the written digits of another number. */
@@ -50,7 +48,6 @@ export function foundNumber(): FoundNumber {
     source,
     isWhole: false,
     value: 0.5,
-    large: null,
     isHuge: false,
     isRounded: false,
     hasNonFinite: false,
@@ -90,7 +87,6 @@ export function readNumber(bytes: Uint8Array, start: number, end: number, found:
     digits = digits * 10 + digit
   }
   const wholeDigits = at - first
-  found.large = null
   found.places = -1
   found.isHuge = found.isRounded = false
   if (wholeDigits === 0 || (wholeDigits > 1 && bytes[first] === zero)) return readNonFinite(bytes, start, end, found)
@@ -169,7 +165,6 @@ function readLarge(bytes: Uint8Array, start: number, end: number, found: FoundNu
   found.isWhole = exact !== null && BigInt.asIntN(64, exact) === exact
   found.isHuge = !found.isWhole
   found.isRounded = exact === null || BigInt(found.value) !== exact
-  if (found.isWhole) found.large = exact
   return String(found.value) === text ? PLAIN : 0
 }
 
