@@ -69,7 +69,7 @@ function refusalOf(
 
 /** A real `Response` would load all of Node's `fetch`, which takes longer than most requests. */
 function replyOf(status: number, chunks: AsyncIterable<Uint8Array<ArrayBuffer>>): Reply {
-  const text = async (): Promise<string> => Buffer.concat(await Array.fromAsync(chunks)).toString()
+  const text = async (): Promise<string> => new TextDecoder().decode(Buffer.concat(await Array.fromAsync(chunks)))
   return {
     status,
     ok: status >= 200 && status < 300,
