@@ -120,7 +120,8 @@ export function checkedZstdFrame(plain: Uint8Array, level: number): Uint8Array {
   // More than the largest possible frame (ZSTD_compressBound), so that one step is enough.
   const step = plain.length + (plain.length >> 8) + 512
   const output = new OutputBuffer(0)
-  if (level > KEPT_LEVEL_MAX || !encoders.run(level, plain, output, step, Infinity))
+  // A context that has ended a frame does not begin another one without input.
+  if (level > KEPT_LEVEL_MAX || plain.length === 0 || !encoders.run(level, plain, output, step, Infinity))
     output.append(zstdCompressSync(plain, { params: paramsOf(level), pledgedSrcSize: plain.length, chunkSize: step }))
   const frame = new Uint8Array(output.bytes.subarray(0, output.length))
   output.discard()
