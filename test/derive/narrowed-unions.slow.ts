@@ -32,15 +32,17 @@ test('a new query is refused if its path names a branch that the elements of a l
 test('an object that is taken whole keeps a removed field of the records in which it was a branch', async t => {
   const broker = (await clusterOf(t, 1)).brokers[0]!
   const [api, registry] = [apiOf(broker), new RestClient(urlOf(broker))]
-  await registry.ok('PUT /config/events-value', { compatibility: 'NONE' })
+  await registry.ok('PUT /config/events-Event', { compatibility: 'NONE' })
   await api.call('POST /topics', { name: 'events', partitions: 1 })
   for (const [d, bytes] of [
     [[record('A', { x: 'int', removed: 'int' })], [0, 2, 4]],
     [a, [6]],
   ]) {
-    const { id } = await registry.register('events-value', JSON.stringify(record('Event', { d })))
+    const { id } = await registry.register('events-Event', JSON.stringify(record('Event', { d })))
     await send(api, 'events', [framed(id, bytes)])
   }
+  // The subject of the topic lists the types of events, and is no version of any of them.
+  await registry.register('events-value', JSON.stringify([record('Event', { d: a }), b]))
   const { records, failures } = await api.call('POST /derived-topic-trials', { sql: 'SELECT coalesce(d, NULL) AS d FROM events' })
   assert.deepEqual(failures, [])
   assert.deepEqual(

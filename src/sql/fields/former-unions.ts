@@ -33,6 +33,8 @@ export interface ColumnPair {
   readonly isBranch?: true
 }
 
+export type WriterReading = Reading & { readonly writer: Layout }
+
 const SCHEMAS_MAX = 1000
 
 /** Returns the columns that a statement uses, each with a column that has its field in the rows of another version of a union. */
@@ -47,7 +49,7 @@ export async function unionPairs(
   const spelled = new Set(named.flatMap(one => (one.spelled === null ? [] : one.column)))
   const doubled = [...spelled].filter(column => doubledIn(column) >= 0)
   if (state === null || (doubled.length === 0 && !columnFlawsIn(state).some(isInOtherColumn))) return []
-  const readings = await readingsIn(job, view, layouts)
+  const readings = await job.unlessEnded(readingsIn(view.topic, view.auto.subject, await refsIn(job, view), layouts))
   const [kept, vacated] = [movesOf(readings), vacatedAmong(doubled, readings)]
 
   const used = new Set(named.flatMap(({ column }) => withDescendants(column)))
@@ -90,32 +92,37 @@ function vacatedAmong(columns: readonly Column[], readings: readonly Reading[]):
   })
 }
 
-async function readingsIn(job: Job, view: TopicView, layouts: Layouts): Promise<Reading[]> {
-  const newest = new NewestSchemas(view.topic, { layouts, now: () => 0 })
+/** Returns how the table of a topic reads those of some schemas that are Avro. Throws SqlError. */
+export async function readingsIn(
+  topic: string,
+  subject: string | undefined,
+  refs: readonly SchemaRef[],
+  layouts: Layouts,
+): Promise<WriterReading[]> {
+  const newest = new NewestSchemas(topic, { layouts, now: () => 0 })
   const writers = new Map<SchemaRef, Layout>()
-  const refs = await refsIn(job, view)
-  const found = await job.unlessEnded(Promise.all(refs.map(async ref => ({ ref, ...(await layouts.byRef(ref)) }))))
+  const found = await Promise.all(refs.map(async ref => ({ ref, ...(await layouts.byRef(ref)) })))
   for (const { ref, schema, id, length } of found) {
     if (typeof schema === 'string' || schema.format !== 'avro') continue
     newest.add(ref, schema, id, length)
     writers.set(ref, withDeclaredTypes(schema))
   }
-  const { layouts: readers, isDoubtful } = await job.unlessEnded(newest.find(['value'], view.auto.subject))
+  const { layouts: readers, isDoubtful } = await newest.find(['value'], subject)
   if (isDoubtful || found.some(({ schema }) => schema === 'registry')) throw new SqlError('invalid', 'the schema registry does not answer')
-  const readings: Reading[] = []
+  const readings: WriterReading[] = []
   for (const [ref, writer] of writers) readings.push(await cachedReadingOf(ref, writer, readers))
   return readings
 }
 
 /** For each writer, its reading with the newest schema that it was last compared with. */
-const lastReadings = new WeakMap<Layout, Reading & { readonly newest: Layout | undefined }>()
+const lastReadings = new WeakMap<Layout, WriterReading & { readonly newest: Layout | undefined }>()
 
-async function cachedReadingOf(ref: SchemaRef, writer: Layout, readers: Newest['layouts']): Promise<Reading> {
+async function cachedReadingOf(ref: SchemaRef, writer: Layout, readers: Newest['layouts']): Promise<WriterReading> {
   const [last, newest] = [lastReadings.get(writer), readers.get(schemaKey('value', ref))]
   if (last !== undefined && last.newest === newest) return last
   // A large schema takes several milliseconds, and a table can have many versions.
   await setImmediate()
-  const found = { ...readingOf('value', ref, writer, readers), newest }
+  const found = { ...readingOf('value', ref, writer, readers), writer, newest }
   lastReadings.set(writer, found)
   return found
 }
@@ -134,20 +141,20 @@ async function refsIn(job: Job, { table, rows }: TopicView): Promise<SchemaRef[]
   return [...new Set([...refs, ...(found.rows.flat() as number[])])]
 }
 
-/** Returns how a table reads the Avro schemas of a derived topic's source, of which the newest comes first. */
-async function readingsOf(schemas: readonly KnownSchema[]): Promise<(Reading & { readonly writer: Layout })[]> {
+/** Returns how releases before 0.11.0 matched the Avro schemas of a derived topic's source, of which the newest comes first. */
+async function readingsOf(schemas: readonly KnownSchema[]): Promise<Reading[]> {
   const avro = schemas.flatMap(schema => (typeof schema === 'object' && schema.format === 'avro' ? withDeclaredTypes(schema) : []))
-  const readings = []
+  const readings: Reading[] = []
   for (const writer of avro.length < 2 ? [] : avro) {
     const reader = avro.find(other => versionIn(other, writer) !== null) ?? writer
-    readings.push({ ...(await cachedReadingOf(0, writer, new Map([[schemaKey('value', 0), reader]]))), writer })
+    readings.push(await cachedReadingOf(0, writer, new Map([[schemaKey('value', 0), reader]])))
   }
   return readings
 }
 
 /** Adds the columns that a derived topic needs for older records, whose removed fields a table has only below their former branches. */
-export async function withMergedBranches(fields: readonly ValueField[], schemas: readonly KnownSchema[]): Promise<readonly ValueField[]> {
-  const narrowed = (await readingsOf(schemas)).filter(({ moves }) => moves.length > 0)
+export function withMergedBranches(fields: readonly ValueField[], readings: readonly WriterReading[]): readonly ValueField[] {
+  const narrowed = readings.filter(({ moves }) => moves.length > 0)
   const merged = narrowed.map(({ writer, reader }) => resolve(writer, { ...reader, queried: 'older' }))
   return merged.length === 0 ? fields : withSchemaColumns(fields, merged)
 }
@@ -166,16 +173,16 @@ export async function hadOtherUnions(schemas: readonly KnownSchema[], fields: re
 
 /**
  * A derived topic reads all records in the form of the newest schema. Refuses a query that needs the column or the name of a former branch,
- * which shows when it is compiled without these columns. `schemas` has those of each source, the newest first. Throws SqlError.
+ * which shows when it is compiled without these columns. `readingsBySource` are from `readingsIn`. Throws SqlError.
  */
 export async function refuseFormerBranches(
   job: Job,
   query: Query,
   compiled: ReturnType<DeriveCalls['compile']>,
-  schemas: readonly (readonly KnownSchema[])[],
+  readingsBySource: readonly (readonly Reading[])[],
 ): Promise<void> {
   for (const [at, source] of query.sources.entries()) {
-    const [readings, columns] = [await readingsOf(schemas[at]!), columnsOf(source.fields)]
+    const [readings, columns] = [readingsBySource[at]!, columnsOf(source.fields)]
     const moves = [...movesOf(readings), ...vacatedAmong(columns, readings)]
     const former = columns.filter(({ fields }) => moves.some(({ from }) => from.join() === fields.join()))
     if (former.length === 0) continue

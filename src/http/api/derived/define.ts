@@ -26,7 +26,8 @@ import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { schemasOf, valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { readsDefaults } from '../../../sql/derive/upgrade.ts'
 import { SqlError } from '../../../sql/errors.ts'
-import { refuseFormerBranches, withMergedBranches } from '../../../sql/fields/former-unions.ts'
+import { readingsIn, refuseFormerBranches, withMergedBranches } from '../../../sql/fields/former-unions.ts'
+import type { WriterReading } from '../../../sql/fields/former-unions.ts'
 import type { Job } from '../../../sql/job.ts'
 import { records, viewOf } from '../../../sql/views.ts'
 import type { BrokerContext } from '../broker/context.ts'
@@ -40,6 +41,8 @@ import { commonSqlTypes } from './query-types.ts'
 
 interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly found: Omit<QuerySource, 'paths'>
+  /** How its table reads those of `schemaIds` that are Avro. */
+  readonly readings: readonly WriterReading[]
   /** The number of sampled records if the types come only from the newest records, otherwise null. */
   readonly sampled: number | null
   /** Whether a sampled record has a key. */
@@ -80,7 +83,12 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, hasKeys: hasKeys[at]! }))
   const result = await job.derive('compile', { sql, sources: inputs })
   const schemas = await Promise.all(typed.map(({ schemaIds }) => schemasOf(schemaIds, context.parts.broker.engine.layouts)))
-  await refuseFormerBranches(job, { sql, sources: inputs }, result, schemas)
+  await refuseFormerBranches(
+    job,
+    { sql, sources: inputs },
+    result,
+    typed.map(({ readings }) => readings),
+  )
   const { findings, ...compiled } = result
   const { starred, inMicroseconds, declared, outlines } = findings
   if (inMicroseconds.length > 0)
@@ -168,6 +176,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
       configs,
       found: { fields: withDecodedFields(fields, [schema]) },
       schemaIds: id === undefined ? [] : [id],
+      readings: [],
       sampled: null,
       hasKeys: false,
       lacksColumns: tableLacks,
@@ -189,7 +198,8 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   const unlimited = { topic: topic.name, config: { ...config, columnsMax: SCHEMA_COLUMNS_MAX }, table: null }
   const schemaIds = [...new Set(ids)].slice(0, SCHEMAS_MAX)
   const schemas = await Promise.all(schemaIds.map(async id => (await layouts.byRef(id)).schema))
-  const fields = withDecodedFields(await withMergedBranches(valueFieldsOf(metadata), schemas), schemas)
+  const readings = await readingsIn(topic.name, config.subject, schemaIds, layouts)
+  const fields = withDecodedFields(withMergedBranches(valueFieldsOf(metadata), readings), schemas)
   const held = sample.batch === null ? 0 : await heldBy(topic, context)
   // Typing whole messages takes long, but only what the query names is typed of the larger sample.
   const isCut = sql !== null && sample.records < Math.min(held, SAMPLE_RECORDS) && sample.formats.includes('JSON')
@@ -201,6 +211,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     configs,
     found: found ?? { fields },
     schemaIds,
+    readings,
     sampled: isAuto || isAll ? null : larger.records,
     hasKeys: larger.messages.some(({ hasKey }) => hasKey),
     lacksColumns:
