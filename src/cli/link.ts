@@ -5,7 +5,7 @@ import type { LinkStatus } from '../http/api/contract/links.ts'
 import type { Input, Output } from '../http/api/contract/routes.ts'
 import { promotionWarnings, readinessText } from '../http/api/contract/link-texts.ts'
 import { printAcls } from './acls.ts'
-import { wholeNumber } from './arguments.ts'
+import { repeatable, wholeNumber } from './arguments.ts'
 import { exitCodes } from './exit-codes.ts'
 import { usageError } from './failure.ts'
 import { subcommandsOf } from './help.ts'
@@ -95,14 +95,10 @@ function withSettings(command: Command): Command {
     .option(
       '--applications <groups>',
       'comma-separated consumer groups to add to the link with all their topics, including Kafka Streams and Connect internal topics',
-      namesIn,
+      repeatable(text => text.split(',').map(name => name.trim())),
     )
     .option('--max-bytes-per-second <bytes>', 'maximum total fetch rate across all brokers; 0 means no limit', wholeNumber)
     .option('--no-forward', 'reject produce requests for mirror topics, and never write to the source cluster')
-}
-
-function namesIn(text: string, earlier: readonly string[] = []): string[] {
-  return [...earlier, ...text.split(',').map(name => name.trim())]
 }
 
 function fileName(text: string): string {

@@ -14,6 +14,7 @@ test('a second value is refused unless the option takes all values', async () =>
   ])
     await fails(bayou({}, line), 2, /was given twice/)
   await fails(bayou({}, 'topics alter a -c retention.ms=1 -c retention.ms=2'), 2, /retention\.ms already has another value/)
+  await fails(bayou({}, 'link alter a --applications b --applications c --unknown'), 2, /unknown option/)
   assert.match((await bayou({}, 'config --node-id 1 --node-id 7')).out, /^node\.id +7 /m)
 })
 
