@@ -141,6 +141,15 @@ test('many fields without a column refuse only the statements that need one of t
   await send('crowded', ...others.map(entry => JSON.stringify(Object.fromEntries([['id', 1], entry]))), '{"id":1,"n":"n/a"}')
   await expect('SELECT count(note), sum(id) FROM crowded', [1, 62])
   await advised('SELECT count(n) FROM crowded', /"n": 1 /)
+  const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT * FROM crowded' })
+  assert.equal(rows.length, 62)
+  assert.match(warnings.join(), /in no column, only in value/)
+})
+
+test('ids as keys refuse neither a star nor another field', async () => {
+  await create('by_id', ['{"note":"a"}', JSON.stringify({ [randomUUID()]: 1 }), 'text'])
+  await expect('SELECT count(note) FROM by_id', [1])
+  assert.equal((await rowsOf(api, 'SELECT * FROM by_id')).length, 3)
 })
 
 test('a text column with numbers and words is compared with numbers', async () => {

@@ -10,6 +10,7 @@ import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { STEP_ITEMS } from '../../../storage/tasks/time-slices.ts'
 import { countedMark, parseMarks, unmarkedMark } from '../../../storage/values/auto/marks.ts'
 import { anyScaleType } from '../../../storage/values/declared/declared-types.ts'
+import { idRank, idRankOf } from '../../../storage/values/ids.ts'
 import { parsedLack } from '../../../storage/values/lack-marks.ts'
 import type { MissedField, MissReason } from '../../../storage/values/missed-fields.ts'
 import { isUnread, asBytesReasons } from '../../../storage/values/as-bytes-reasons.ts'
@@ -229,8 +230,11 @@ export function missLacks(view: TopicView, named: readonly NamedColumn[], decode
 function missTextsOf(view: TopicView, named: readonly NamedColumn[], { missed, namesWatched, asBytes, isFull }: DecodedRows): string[] {
   const hasStar = named.some(({ spelled }) => spelled === null)
   const columns = named.map(({ column }) => column)
+  // `*` stands for the ids at the top level, or for fields that were too many to be counted by name.
+  const mayBeUnnamed = (reason: MissReason): boolean =>
+    columns.some(({ fields }) => (reason === 'ids' ? idRankOf(fields[0]!) !== idRank.none : !namesWatched))
   const isNeeded = ({ field, reason }: MissedField): boolean =>
-    (hasStar && view.hasRecords) || (field === '*' && (!namesWatched || reason === 'ids')) || isMissedBy(columns, field)
+    (hasStar && view.hasRecords) || (field === '*' && mayBeUnnamed(reason)) || isMissedBy(columns, field)
   const misses = missed
     .filter(miss => miss.reason !== 'message' && isNeeded(miss))
     .map(({ field, reason, values }) => `${identifier(field)}: ${values} ${missTexts[reason]}`)
