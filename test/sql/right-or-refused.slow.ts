@@ -141,6 +141,8 @@ test('many fields without a column refuse only the statements that need one of t
   await send('crowded', ...others.map(entry => JSON.stringify(Object.fromEntries([['id', 1], entry]))), '{"id":1,"n":"n/a"}')
   await expect('SELECT count(note), sum(id) FROM crowded', [1, 62])
   await advised('SELECT count(n) FROM crowded', /"n": 1 /)
+  for (const items of ["count(COLUMNS('^n'))", '* EXCLUDE (value)']) await advised(`SELECT ${items} FROM crowded`, /"n": 1 /)
+  assert.equal((await rowsOf(api, 'SELECT * EXCLUDE (value, n) FROM crowded')).length, 62)
   const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT * FROM crowded' })
   assert.equal(rows.length, 62)
   assert.match(warnings.join(), /in no column, only in value/)

@@ -216,9 +216,12 @@ async function untypedLacks(
   ]
 }
 
-/** A star lacks no value if it includes `value`. */
-function neededAmong({ hasRecords }: TopicView, named: readonly NamedColumn[]): readonly NamedColumn[] {
-  return hasRecords ? named.filter(({ spelled }) => spelled !== null) : named
+/** A star lacks no value if it includes `value`. Otherwise it needs the values of the leaves, but not the fields that have no column. */
+function neededAmong({ hasRecords, uses }: TopicView, named: readonly NamedColumn[]): readonly NamedColumn[] {
+  if (!hasRecords) return named
+  const omitsValue = uses.some(({ stars, patterns }) => patterns.length > 0 || stars.some(except => except.includes('value')))
+  const leaves = omitsValue ? leavesOf(named.flatMap(({ column, spelled }) => (spelled === null ? column : []))) : []
+  return [...named.filter(({ spelled }) => spelled !== null), ...leaves.map(column => ({ column, spelled: column.names.at(-1)! }))]
 }
 
 /** Finds values that fit into no column even when they are encoded again. */
