@@ -6,7 +6,7 @@
 set -euo pipefail
 dir="${BAYOU_CACHE:-$HOME/.cache/bayou}/readers-venv"
 packages=(deltalake==1.8.0 pyarrow polars==2.2.0 duckdb==1.5.5 duckdb-extension-delta==1.5.5 duckdb-extension-httpfs==1.5.5
-  'confluent-kafka[avro,json,protobuf]==2.16.2' grpcio-tools==1.86.1
+  'confluent-kafka[avro,json,protobuf]==2.17.0' grpcio-tools==1.86.1
   pyiceberg==0.12.0 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5)
 # The one release that commits an OPTIMIZE which has collided with a merge. The tests of Bayou's repair put its folder on PYTHONPATH.
 colliding=deltalake==1.6.6

@@ -3,9 +3,9 @@
 #   BAYOU_CACHE   where to keep them (default ~/.cache/bayou)
 set -euo pipefail
 dir="${BAYOU_CACHE:-$HOME/.cache/bayou}/real-json"
-packages=(@octokit/webhooks-examples@7.6.1 vega-datasets@3.2.1 world-countries@5.1.0 web-features@3.40.0
+packages=(@octokit/webhooks-examples@7.6.1 vega-datasets@3.3.1 world-countries@5.1.0 web-features@3.50.0
   commonmark-spec@0.31.2 mdast-util-from-markdown@2.1.0 winston@3.19.0
-  @opentelemetry/api@1.10.0 @opentelemetry/{resources,sdk-logs,sdk-trace}@3.1.1 @opentelemetry/otlp-transformer@0.301.1)
+  @opentelemetry/api@1.10.0 @opentelemetry/{resources,sdk-logs,sdk-trace}@3.2.0 @opentelemetry/otlp-transformer@0.303.0)
 mkdir -p "$(dirname "$dir")"
 (
   if command -v flock >/dev/null; then flock 9; fi
