@@ -93,7 +93,8 @@ function takesJsonForBytes(applied: Application): boolean {
   const isOtherText = ({ value }: PlanNode): boolean => typeof value?.value === 'string' && jsonOrUndefined(value.value) === undefined
   if (/^(COMPARE_\w+|[!=<>]+)$/.test(applied.name) && given.some(isOtherText)) return true
   // The empty text is no JSON, but the bytes of an empty message.
-  const hasBytes = given.some(one => typeOf(one).id === 'BLOB' || nodesOf(one).some(({ value }) => value === ''))
+  const isConstant = (one: PlanNode): boolean => !nodesOf(one).some(({ type }) => typeof type === 'string' && type.endsWith('_REF'))
+  const hasBytes = given.some(one => typeOf(one).id === 'BLOB' || (isConstant(one) && nodesOf(one).some(({ value }) => value === '')))
   return TAKES_BYTES.test(applied.name) || (hasBytes && COMBINES.test(applied.name))
 }
 
