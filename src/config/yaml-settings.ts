@@ -4,7 +4,7 @@
  */
 import { createRequire } from 'node:module'
 import type * as Yaml from 'yaml'
-import { declarationOf } from './kafka-settings.ts'
+import { declarationOf, kafkaSetting } from './kafka-settings.ts'
 
 type Entry = readonly [name: string, raw: unknown]
 
@@ -61,13 +61,19 @@ function flattened(map: object, prefix: string, content: string): Entry[] {
     const name = prefix + key
     const setting = declarationOf(name)
     // YAML has spellings of numbers that flags do not, such as 1e6, which Helm writes.
-    if (typeof value === 'string' && /\d/.test(value) && setting?.schema.safeParse(value).success === false)
+    if (typeof value === 'string' && /\d/.test(value) && !takesText(name, value))
       return [[name, Number.isNaN(Number(value)) ? value : Number(value)]]
     if (!isMap(value)) return [[name, value]]
     if (name !== 'listener.name' && setting?.secret === true)
       throw new YamlProblem(`${name} must be a string, but is a map; ${needsQuotes}`)
     return flattened(value, `${name}.`, content)
   })
+}
+
+function takesText(name: string, text: string): boolean {
+  const own = kafkaSetting(name, text)
+  const [setting, raw] = own?.kind === 'translated' ? [declarationOf(own.name), own.raw] : [declarationOf(name), text]
+  return setting?.schema.safeParse(raw).success !== false
 }
 
 function isMap(value: unknown): value is object {

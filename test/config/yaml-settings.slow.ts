@@ -42,6 +42,7 @@ test('a text that looks like a number or a boolean keeps its spelling', () => {
 })
 
 test('numbers, booleans and aliases have all the forms of YAML', () => {
+  assert.equal(configOf('log.retention.hours: 1e2')['log.retention.ms'], 100 * 3_600_000)
   const config = configOf('num.partitions: &n 0x10\nnode.id: *n\ntable.flush.bytes: 1e6\nhttp.metrics.public: True\nbroker.rack: *n')
   assert.deepEqual(
     [config['num.partitions'], config['node.id'], config['table.flush.bytes'], config['http.metrics.public'], config['broker.rack']],
