@@ -12,7 +12,7 @@ import { resultPath } from './calls.ts'
 import type { Column, Inspection, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
-import { hasTypedRows, withMessages, withMessagesOfKeys } from './fields/messages.ts'
+import { hasTypedRows, messagesOfKeys, namesValue, withMessages } from './fields/messages.ts'
 import { withMessageFields } from './fields/message-fields.ts'
 import { withoutInnerNames } from './fields/table-use.ts'
 import { topicViewOf } from './fields/topic-view.ts'
@@ -159,7 +159,14 @@ async function answer(
       writtenNames,
     }
     const shown = maintained === null ? seen : ofMaintainedRows(seen, maintained)
-    views.push(maintained !== null && isTyped && view.narrow === undefined ? await withMessagesOfKeys(job, shown, all, lacks) : shown)
+    if (!isTyped || !shown.hasRecords || (maintained !== null && view.narrow !== undefined)) views.push(shown)
+    else if (maintained === null) views.push({ ...shown, messages: { records: covered, select: async () => ({ select, lacks: [] }) } })
+    else {
+      const messages = messagesOfKeys(job, shown, all)
+      const withValue = namesValue(shown) ? await messages?.select() : undefined
+      lacks.push(...(withValue?.lacks ?? []))
+      views.push({ ...shown, messages, select: withValue?.select ?? select })
+    }
     definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${views.at(-1)!.select}`)
   }
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))

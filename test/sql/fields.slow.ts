@@ -480,19 +480,48 @@ describe('fields of messages', { concurrency: 2 }, () => {
   })
 })
 
-test('a nested field beyond the limit of columns is told of the limit, with an expression that reads it', async () => {
-  await create('crowded', 'auto', { 'bayou.value.columns.max': '3' })
+test('a field beyond the limit of columns is read from the JSON', async () => {
+  await create('crowded', 'auto', { 'bayou.value.columns.max': '3', 'cleanup.policy': 'compact' })
   await flushed('crowded', '{"id":1,"user":{"id":2},"big":{"a":3,"b":4,"c":5}}')
-  await send('crowded', '{"id":1,"user":{"id":2,"e mail":6},"late":7}')
-  await expect('SELECT max(late) FROM crowded', [[7]], /has reached bayou\.value\.columns\.max/)
+  await send('crowded', '{"id":1,"user":{"id":2,"e mail":6},"late":7}', '{"user":{"e mail":1}}')
+  const ofLimit = /has reached bayou\.value\.columns\.max/
+  for (const table of ['crowded', 'current.crowded']) {
+    await expect(`SELECT max(late) FROM ${table}`, [[7]], ofLimit)
+    await expect(`SELECT sum(user."e mail"), max(user.id) FROM ${table}`, [[7, 2]], ofLimit)
+  }
+  await expect('SELECT max(big.b) FROM crowded', [[4]], ofLimit)
+})
+
+test('with the format json, a nested field beyond that limit is told of it, with an expression that reads it', async () => {
+  await create('packed', 'json', { 'bayou.value.columns.max': '3' })
+  await flushed('packed', '{"id":1,"user":{"id":2},"big":{"a":3,"b":4,"c":5}}')
+  await send('packed', '{"id":1,"user":{"id":2,"e mail":6},"late":7}')
   for (const [name, value] of Object.entries({ 'user."e mail"': '6', 'big.b': '4' })) {
-    const { hint } = await api.call('POST /sql', { sql: `SELECT id, ${name} FROM crowded` }).then(
+    const { hint } = await api.call('POST /sql', { sql: `SELECT id, ${name} FROM packed` }).then(
       () => assert.fail(`${name} has a column`),
       (error: { hint: string }) => error,
     )
     assert.match(hint, /bayou\.value\.columns\.max \(3/)
     const [expression] = /json_extract_string\(.*'\)/.exec(hint)!
-    assert.deepEqual((await api.call('POST /sql', { sql: `SELECT max(${expression}) FROM crowded` })).rows, [[value]])
+    assert.deepEqual((await api.call('POST /sql', { sql: `SELECT max(${expression}) FROM packed` })).rows, [[value]])
+  }
+})
+
+test('a field that was always null or empty can be named, although it has no column', async () => {
+  await create('blank', 'auto', { 'cleanup.policy': 'compact' })
+  await create('owners', 'auto')
+  await send('owners', '{"coupon":"a"}')
+  const message = (id: number) => JSON.stringify({ id, coupon: null, user: null, meta: {}, tags: [], to: { zip: id, floor: null } })
+  await send('blank', message(1), message(2))
+  for (const table of ['blank', 'current.blank']) {
+    await expect(`SELECT count(*), count(coupon) FROM ${table} WHERE coupon IS NULL`, [[2, 0]])
+    await expect(`SELECT id FROM ${table} WHERE coupon = 'a' OR coupon > 5`, [])
+    await expect(`SELECT "to".zip, "to".floor, len(tags), count(meta) FROM ${table} WHERE id = 2 GROUP BY ALL`, [[2, null, 0, 1]])
+    // Without the fields, these names would mean DuckDB's function and the outer query's column.
+    await expect(`SELECT DISTINCT user FROM ${table}`, [[null]])
+    await expect(`SELECT count(*) FROM owners WHERE coupon IN (SELECT coupon FROM ${table})`, [[0]])
+    for (const name of ['coupons', 'floor', '"to".coupon'])
+      await assert.rejects(api.call('POST /sql', { sql: `SELECT ${name} FROM ${table}` }), /Binder Error/)
   }
 })
 

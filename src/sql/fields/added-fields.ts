@@ -12,6 +12,7 @@ import { typedValue } from '../sql-types.ts'
 import { isOwnName, messageColumns, namedColumns, pathText, withDescendants } from './columns.ts'
 import { decodeRows, idHeader, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
+import { hasFieldsBeyondLimit, pathsWithoutColumn, withParsedFields } from './fields-without-column.ts'
 import { JsonFields, document, holds, pointerTo, withColumns } from './json-fields.ts'
 import type { JsonColumn } from './json-fields.ts'
 import { KnownFields } from './known-fields.ts'
@@ -22,6 +23,8 @@ import { checkedRowsMax, missLacks, unreadLacks } from './values-as-bytes.ts'
 
 export interface AddedFields extends Findings {
   readonly columns: readonly string[]
+  /** For a typed table, the fields that are read from the JSON. */
+  readonly paths?: readonly (readonly string[])[]
   /** The SELECT of the view with these columns, if they come from plain JSON. */
   readonly select?: string
   /** Describes the topic's messages and their fields. It is added to the error if no field has the wanted name. */
@@ -74,17 +77,27 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
   return { ...added, hint: hintOf(view, 'JSON', (await job.select(keys, SAMPLE_ROWS)).rows.flat() as string[]) }
 }
 
-/** The same for a table with typed columns, of which none was left for a field of its JSON. */
-export async function addBeyondLimit(job: Job, view: TopicView, names: readonly string[]): Promise<AddedFields> {
-  const wanted = wantedAmong(view, names)
-  if (wanted.length === 0) return nothing
-  const messages = { ...view, rows: `(${view.select})` }
-  const kinds = await kindsOf(job, `${messages.rows} WHERE ${view.filter} AND ${HAS_VALUE}`, view, wanted)
+/** The same for a table with typed columns, in which a field of its JSON has none: it is beyond the limit, or was always null or empty. */
+export async function addWithoutColumn(job: Job, view: TopicView, names: readonly string[]): Promise<AddedFields> {
+  const paths = await pathsWithoutColumn(job, view, names)
+  if (paths.length === 0) return nothing
+  const { select: rows, lacks } = await view.messages!.select()
+  const messages = { ...view, select: rows, rows: `(${rows})` }
+  const roots = [...new Set(paths.map(([name]) => name!))]
+  const kinds = await kindsOf(job, `${messages.rows} WHERE ${view.filter} AND ${HAS_VALUE}`, view, roots)
   if (kinds.withId + kinds.envelopes > 0) return nothing
-  const added = await addJson(job, messages, await jsonIn(job, messages, wanted, kinds, 'all'))
-  const parsed = added.columns.map(identifier).join(', ')
-  const text = `${view.topic} has reached bayou.value.columns.max, so ${parsed} came from the JSON in value. Raise that config to get columns.`
-  return added.columns.length === 0 ? nothing : { ...added, warnings: [text] }
+  const found = await jsonIn(job, messages, roots, kinds, 'all')
+  const { select, parsed } = withParsedFields(rows, view, paths, found)
+  if (parsed.length === 0) return nothing
+  await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${select}`)
+  const text = `${view.topic} has reached bayou.value.columns.max, so ${parsed.map(pathText).join(', ')} came from the JSON in value. Raise that config to get columns.`
+  return {
+    columns: parsed.map(([name]) => name!),
+    paths: parsed,
+    select,
+    warnings: hasFieldsBeyondLimit(view) ? [text] : [],
+    lacks: [...lacks, ...(await otherSpellingLacks(job, messages, found))],
+  }
 }
 
 /**
@@ -234,6 +247,10 @@ async function addJson(job: Job, view: TopicView, found: FoundJson): Promise<Add
     `${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from the JSON in value` +
       `${invalid > 0 ? ` (values that are no JSON: ${invalid})` : ''}. ${adviceOf(view)}`,
   ]
+  return { columns: added, select, warnings, lacks: await otherSpellingLacks(job, view, found) }
+}
+
+async function otherSpellingLacks(job: Job, view: TopicView, found: FoundJson): Promise<string[]> {
   const lacks: string[] = []
   for (const { taken, other } of found.otherSpellings.slice(0, 10)) {
     const has = (path: readonly string[]): string => `json_exists(${document}, ${pointerTo(path)})`
@@ -245,7 +262,7 @@ async function addJson(job: Job, view: TopicView, found: FoundJson): Promise<Add
         `${pathText(taken)} is NULL in ${rowsText(count)} of ${view.topic} with the field ${pathText(other)}. With bayou.value.format=auto, the name stands for both.`,
       )
   }
-  return { columns: added, select, warnings, lacks }
+  return lacks
 }
 
 async function addDecoded(job: Job, view: TopicView, names: readonly string[], decoded: DecodedRows, kind: string): Promise<AddedFields> {

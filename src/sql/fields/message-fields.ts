@@ -13,11 +13,11 @@ import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
-import { addBeyondLimit, addFields, hiddenColumns, selectEarly } from './added-fields.ts'
+import { addFields, addWithoutColumn, hiddenColumns, selectEarly } from './added-fields.ts'
 import type { AddedFields } from './added-fields.ts'
 import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn, withDescendants } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
-import { hasFieldsBeyondLimit, limitHints } from './fields-beyond-limit.ts'
+import { hasFieldsBeyondLimit, limitHints } from './fields-without-column.ts'
 import { unionPairs } from './former-unions.ts'
 import {
   ambiguityLacks,
@@ -96,18 +96,18 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   }
   await showWhole(false)
   let hasTexts = false
-  const ofBytes = views.filter(view => storesBytes(view) || hasFieldsBeyondLimit(view))
+  const parsable = views.filter(view => storesBytes(view) || (view.messages !== undefined && view.values?.format === 'auto'))
   const add = async (names: readonly string[], to: (view: TopicView) => TopicView = view => view): Promise<void> => {
-    for (const view of ofBytes) {
-      added.set(view, await (storesBytes(view) ? addFields(job, to(view), names, services) : addBeyondLimit(job, to(view), names)))
+    for (const view of parsable) {
+      added.set(view, await (storesBytes(view) ? addFields(job, to(view), names, services) : addWithoutColumn(job, to(view), names)))
       await show(view, whole.get(view)!)
     }
   }
   const unfiltered = (view: TopicView): TopicView => ({ ...view, filter: 'true' })
   const remedies = [
-    ...(ofBytes.length > 0 ? [() => add(inspection.columnNames)] : []),
+    ...(parsable.length > 0 ? [() => add(inspection.columnNames)] : []),
     // The rows that pass the statement's filter may all lack a field, so the second attempt looks for it in all rows.
-    ...(ofBytes.some(({ filter }) => filter !== 'true') ? [() => add(inspection.columnNames, unfiltered)] : []),
+    ...(parsable.some(({ filter }) => filter !== 'true') ? [() => add(inspection.columnNames, unfiltered)] : []),
   ]
   let mayEndEarly = views.length === 1
   const run = async (): Promise<T> => {
@@ -140,14 +140,14 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
       return await run()
     }
   }
-  await add([...inspection.unsureNames, ...ofBytes.flatMap(({ uses }) => uses.flatMap(({ rowNames }) => rowNames))], unfiltered)
+  await add([...inspection.unsureNames, ...parsable.flatMap(({ uses }) => uses.flatMap(({ rowNames }) => rowNames))], unfiltered)
   const result = await run()
   let mayPass = false
   for (const view of views) {
     const joined = whole.get(view)!.map(({ path }) => path.join('\0'))
     const isOpen = (column: Column): boolean => !joined.includes(pathIn(view, column)?.join('\0') ?? '')
     const ofText = await textLacks(parts, view, added.get(view), isOpen)
-    const ofColumns = await columnLacks(parts, view, isOpen)
+    const ofColumns = await columnLacks(parts, withoutPaths(view, added.get(view)?.paths ?? []), isOpen)
     found.push(added.get(view) ?? {}, ofColumns, ofText)
     const { files = 0, problem } = view.progress ?? {}
     mayPass ||= ofColumns.lacks.length > 0 && files > 0 && problem === undefined
@@ -155,6 +155,12 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   const { lacks, warnings, choices } = joinedFindings(...found)
   if (choices.length > 0) for (const view of views) await show(view, [])
   return { result, lacks, warnings, mayPass, suggestions: await suggestionsFor(job, sql, choices) }
+}
+
+/** A path that leaves the columns of a struct counts as a use of all of them, unless it is read from the JSON. */
+function withoutPaths(view: TopicView, parsed: readonly (readonly string[])[]): TopicView {
+  const isKept = (path: readonly string[]): boolean => !parsed.some(one => startsWith(path.map(folded), one.map(folded)))
+  return parsed.length === 0 ? view : { ...view, uses: view.uses.map(use => ({ ...use, paths: use.paths.filter(isKept) })) }
 }
 
 function storesBytes({ hasRecords, table }: TopicView): boolean {
@@ -259,7 +265,10 @@ async function textLacks(
   const top = messageColumns(view.table.fields).map(({ names }) => names[0]!)
   found.push(
     await check(parts, view, 'The names', async () => {
-      const inValue = storesBytes(view) || hasFieldsBeyondLimit(view) ? await hiddenColumns(job, view, isParsed, services) : []
+      const inValue =
+        storesBytes(view) || (view.selectFrom !== undefined && hasFieldsBeyondLimit(view))
+          ? await hiddenColumns(job, view, isParsed, services)
+          : []
       return ambiguityLacks(view, [...new Set([...top, ...inValue])], sql)
     }),
     spellingLacks(

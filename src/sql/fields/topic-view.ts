@@ -25,6 +25,14 @@ export interface Formats {
   readonly auto: ValuesConfig
 }
 
+/** How a view of typed rows gets to their messages. */
+export interface Messages {
+  /** A SQL relation with the rows of the topic's table that the view's rows come from. */
+  readonly records: string
+  /** Returns the SELECT of the view in which `value` is the message. */
+  select(): Promise<{ readonly select: string; readonly lacks: readonly string[] }>
+}
+
 export interface TopicView extends Formats {
   readonly topic: string
   /** The name of the view in SQL. */
@@ -33,6 +41,8 @@ export interface TopicView extends Formats {
   readonly select: string
   /** Returns that SELECT for another relation in place of `rows`. Absent if the view reads a current-state table. */
   readonly selectFrom?: ((rows: string) => string) | undefined
+  /** Absent unless the view has records, and its table typed rows. */
+  readonly messages?: Messages | undefined
   readonly columns: readonly DeltaField[]
   readonly table: Table
   /**

@@ -103,9 +103,9 @@ export function wholeFieldsOf(view: TopicView, named: readonly NamedColumn[], al
 }
 
 /** Returns `select` with the values of `fields` in place of their main columns. */
-export function withWholeFields(select: string, fields: readonly WholeField[]): string {
+export function withWholeFields(select: string, fields: readonly Omit<WholeField, 'misfitText'>[]): string {
   if (fields.length === 0) return select
-  const replaced = (some: readonly WholeField[], depth: number): (readonly [name: string, value: string])[] =>
+  const replaced = (some: typeof fields, depth: number): (readonly [name: string, value: string])[] =>
     Array.from(
       Map.groupBy(some, ({ path }) => path[depth]!),
       ([name, below]) => {
