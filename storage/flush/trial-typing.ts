@@ -7,7 +7,7 @@ import { valueFieldsOf, withSwappedFields, withValueFields } from '../delta/valu
 import type { Env } from '../env.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { ValuesConfig } from '../partition/types.ts'
-import { parsedSchemaKey, partsOf } from '../values/auto/marks.ts'
+import { valueSchemasIn } from '../values/auto/marks.ts'
 import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
 import { GrowingColumns, encodeGrowing } from './growing-columns.ts'
 import { TopicSchemas } from './topic-schemas.ts'
@@ -47,9 +47,9 @@ export class TrialTyping {
   /** Returns the metadata that a backfill for the newest schemas would leave. `marks` are those of the table's files. */
   async backfilled({ topic, config, table }: Trial & { readonly table: Metadata }, marks: readonly string[]): Promise<Metadata> {
     const lookups = await this.#lookupsFor(topic, config)
-    const used = marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? []).filter(({ part }) => part === 'value')
+    const used = valueSchemasIn(marks)
     if (used.length === 0) return table
-    await lookups.find([...new Set(used.map(({ ref }) => ref))])
+    await lookups.find(used)
     const options = { columns: valueFieldsOf(table), columnsMax: config.columnsMax, marks, schemas: lookups.schemas }
     const { columns, dropped } = await this.#services.parquet.planColumns(options)
     return withSwappedFields(table, columns, dropped)

@@ -5,7 +5,7 @@ import { marksIn } from '../../../storage/delta/typing.ts'
 import { NewestSchemas } from '../../../storage/flush/newest-schemas.ts'
 import type { Newest } from '../../../storage/flush/newest-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
-import { parsedSchemaKey, partsOf, schemaKey, unmarkedMark } from '../../../storage/values/auto/marks.ts'
+import { schemaKey, unmarkedMark, valueSchemasIn } from '../../../storage/values/auto/marks.ts'
 import type { Move } from '../../../storage/values/auto/moves.ts'
 import { readingOf, versionIn, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
 import { resolve } from '../../../storage/values/auto/resolution.ts'
@@ -131,8 +131,7 @@ async function cachedReadingOf(ref: SchemaRef, writer: Layout, readers: Newest['
 async function refsIn(job: Job, { table, rows }: TopicView): Promise<SchemaRef[]> {
   const { files } = table.state!
   const marks = marksIn(files)
-  const keys = [...marks].flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? [])
-  const refs = keys.flatMap(({ part, ref }) => (part === 'value' ? ref : []))
+  const refs = valueSchemasIn([...marks])
   const areMarked = refs.length > 0 && !marks.has(unmarkedMark) && files.every(file => file.marks !== '')
   if (areMarked || !table.fields.some(({ name }) => name === schemaColumn)) return refs
   const id = `${identifier(schemaColumn)}.id`

@@ -75,6 +75,12 @@ export function parsedSchemaKey(
   return { part, ref: /^\d+$/.test(ref) ? Number(ref) : ref, ...(message !== undefined && { message: Number(message) }) }
 }
 
+/** Returns the schemas of values that these marks name, each once. */
+export function valueSchemasIn(marks: readonly string[]): SchemaRef[] {
+  const keys = marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? [])
+  return [...new Set(keys.flatMap(({ part, ref }) => (part === 'value' ? ref : [])))]
+}
+
 /** Returns the mark that says that a table column needs the wider type `type` for some rows of the file. */
 export function wishMark(path: ColumnPath, type: LeafType): string {
   return `wish:${pathText(path)}=${type}`

@@ -6,7 +6,7 @@ import type { Derivation, DerivationSource } from '../../../../storage/journal/d
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { obstacleTo } from '../../../../storage/journal/obstacles.ts'
-import { parsedSchemaKey, partsOf } from '../../../../storage/values/auto/marks.ts'
+import { valueSchemasIn } from '../../../../storage/values/auto/marks.ts'
 import { withDeclaredTypes } from '../../../../storage/values/auto/readings.ts'
 import { parsedLack } from '../../../../storage/values/lack-marks.ts'
 import type { LackReason } from '../../../../storage/values/lack-marks.ts'
@@ -183,13 +183,11 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     }
   }
   const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [batch])
-  const refsIn = (marks: readonly string[]) =>
-    marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? []).filter(({ part }) => part === 'value')
   // The table's columns also stem from the schemas of older records.
-  const [refs, marks] = [refsIn(values.marks), [...ofFiles, ...values.marks]]
-  const written = await Promise.all(refsIn(refs.length === 0 ? [] : marks).map(async ({ ref }) => (await layouts.byRef(ref)).id))
+  const [refs, marks] = [valueSchemasIn(values.marks), [...ofFiles, ...values.marks]]
+  const written = await Promise.all(valueSchemasIn(refs.length === 0 ? [] : marks).map(async ref => (await layouts.byRef(ref)).id))
   const subjects = [`${topic.name}-value`, config.subject ?? []].flat()
-  for (const { ref } of refs) {
+  for (const ref of refs) {
     const own = (await layouts.subjectsOf(ref)) ?? []
     if (own.length === 1) subjects.push(own[0]!)
   }
