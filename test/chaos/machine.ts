@@ -9,11 +9,6 @@ import { StoreLine } from './store-line.ts'
 
 /** The first byte of a TLS handshake. Only brokers use TLS here. */
 const TLS_HANDSHAKE = 0x16
-/**
- * In release 0.4.0, a job on schemas whose time ends while Node loads this function breaks all later jobs of its thread, and rows stay without
- * columns. On a busy machine that happens now and then, so each of its threads loads the function first.
- */
-const OLD_FLAGS = ['--import', 'data:text/javascript,import { isDeepStrictEqual } from "node:util"; isDeepStrictEqual(0, 0)']
 
 export class ChaosMachine implements Machine {
   readonly kafkaPort: number
@@ -23,28 +18,20 @@ export class ChaosMachine implements Machine {
   readonly #innerPort: number
   readonly #endpoint: string
   readonly #pipe: string
-  readonly #oldProgram: string | null
   /** Both directions of the connections that other brokers have opened. */
   readonly #ofPeers = new Set<Socket>()
   #isCutOff = false
   #log: Socket | null = null
 
-  static async create(folder: string, random: () => number, oldProgram: string | null): Promise<ChaosMachine> {
+  static async create(folder: string, random: () => number): Promise<ChaosMachine> {
     const line = new StoreLine(process.env['AWS_ENDPOINT_URL']!, random)
-    return new ChaosMachine([await freePort(), await freePort(), await freePort()], line, await line.listen(), folder, oldProgram)
+    return new ChaosMachine([await freePort(), await freePort(), await freePort()], line, await line.listen(), folder)
   }
 
-  private constructor(
-    ports: readonly [number, number, number],
-    line: StoreLine,
-    endpoint: string,
-    folder: string,
-    oldProgram: string | null,
-  ) {
+  private constructor(ports: readonly [number, number, number], line: StoreLine, endpoint: string, folder: string) {
     ;[this.kafkaPort, this.httpPort, this.#innerPort] = ports
     this.line = line
     this.#endpoint = endpoint
-    this.#oldProgram = oldProgram
     this.#pipe = join(folder, `log-${this.kafkaPort}.pipe`)
   }
 
@@ -56,8 +43,7 @@ export class ChaosMachine implements Machine {
     const stdout = openSync(this.#pipe, 'w')
     const addresses = ['--listen', `127.0.0.1:${this.#innerPort}`, '--advertise', `127.0.0.1:${this.kafkaPort}`]
     const env = { ...process.env, AWS_ENDPOINT_URL: this.#endpoint }
-    const flags = args[0] === this.#oldProgram ? OLD_FLAGS : []
-    const child = spawn(process.execPath, [...flags, ...args, ...addresses], { env, stdio: ['ignore', stdout, 'pipe'] })
+    const child = spawn(process.execPath, [...args, ...addresses], { env, stdio: ['ignore', stdout, 'pipe'] })
     closeSync(stdout)
     const gate = createServer({ noDelay: true }, near => this.#admit(near)).listen(this.kafkaPort, '127.0.0.1')
     child.once('exit', () => gate.close())

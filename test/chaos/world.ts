@@ -76,7 +76,7 @@ export class ChaosWorld extends RealWorld {
   }
 
   protected override newMachine(): Promise<ChaosMachine> {
-    return ChaosMachine.create(this.#folder, this.#random, this.oldProgram)
+    return ChaosMachine.create(this.#folder, this.#random)
   }
 
   protected override oldProgramOf(store: string, nodeId: number): string | null {

@@ -9,6 +9,8 @@ export interface Process {
   readonly nodeId: number
   readonly kafkaPort: number
   readonly httpPort: number
+  /** Whether it runs an earlier release. */
+  readonly isOld?: boolean
   /** Resolves when it has ended, for whatever reason. */
   readonly ended: Promise<unknown>
   kill(): Promise<void>
