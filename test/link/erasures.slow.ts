@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { FollowErasures } from '../../src/link/erasures/follow-erasures.ts'
+import { mirrorSet } from '../../src/link/mirror-changes.ts'
 import { readOrder } from '../../storage/erasure/documents.ts'
 import { eventually } from '../support/broker.ts'
 import { startBayou } from './start-bayou.ts'
@@ -82,24 +83,26 @@ test('a deleted key does not return in a mirror that keeps more history', async 
   assert.deepEqual(await target.rows('people'), [6])
 })
 
-test('a mirror that is behind keeps the earlier records of a key whose erased record is not the newest', async t => {
-  const [[, source], [targets, target]] = await Promise.all([startBayou(t, 1), startBayou(t, 1)])
-  await source.create('people')
-  await source.ok('topics alter people --config cleanup.policy=compact --config min.compaction.lag.ms=86400000')
-  await source.send('people', { key: 'ann', value: 'good' }, { key: 'ann', value: 'bad' })
-  await target.ok(`link create standby --bootstrap ${source.address} --topics people --no-forward`)
-  await target.equals(source, 'people')
-  await target.ok('link alter standby --max-bytes-per-second 1024')
-  for (const key of ['bob', 'cy', 'di']) await source.send('people', { key, value: randomBytes(300_000).toString('base64') })
-  await source.send('people', { key: 'ann', value: 'corrected' })
-  const { id } = JSON.parse(await source.ok('erase people --where people.offset=1 --yes --json'))
+for (const state of ['copying', 'stopped'])
+  test(`a ${state} mirror that is behind erases at once, and keeps the earlier records that its source keeps`, async t => {
+    const [[, source], [targets, target]] = await Promise.all([startBayou(t, 1), startBayou(t, 1)])
+    await source.create('people')
+    await source.ok('topics alter people --config cleanup.policy=compact --config min.compaction.lag.ms=86400000')
+    await source.send('people', { key: 'ann', value: 'good' }, { key: 'ann', value: 'bad' })
+    await target.ok(`link create standby --bootstrap ${source.address} --topics people --no-forward`)
+    await target.equals(source, 'people')
+    const { journal, services, engine } = targets.brokers[0]
+    if (state === 'copying') await target.ok('link alter standby --max-bytes-per-second 1024')
+    else await journal.append(() => [mirrorSet(services.topics.byName('people'), { state, reason: 'it is behind', cause: 'overtaken' })])
+    for (const key of ['bob', 'cy', 'di']) await source.send('people', { key, value: randomBytes(300_000).toString('base64') })
+    await source.send('people', { key: 'ann', value: 'corrected' })
+    const { id } = JSON.parse(await source.ok('erase people --where people.offset=1 --yes --json'))
 
-  const { journal } = targets.brokers[0]
-  const hasRemovedRows = () => journal.state.erasures.has(id) && journal.state.erasures.get(id).step !== 'rows'
-  await target.ok('link resume standby')
-  await eventually('a begun erasure', () => !journal.state.erasures.has(id) || hasRemovedRows())
-  await target.ok('link alter standby --max-bytes-per-second 0')
-  await eventually('the erasure here', () => target.ok('link resume standby').then(hasRemovedRows))
-  await eventually('the copy', async () => (await target.rows('people')).includes(5))
-  assert.deepEqual(await target.rows('people'), [0, 2, 3, 4, 5])
-})
+    const hasRemovedRows = () => journal.state.erasures.has(id) && journal.state.erasures.get(id).step !== 'rows'
+    await eventually('the erasure here', () => target.ok('link resume standby').then(hasRemovedRows))
+    assert.ok((await readOrder(engine.store, journal.state.erasures.get(id))).ends[0] < 6, 'the mirror was behind')
+    await target.ok('link alter standby --max-bytes-per-second 0')
+    if (state === 'stopped') await target.ok('link restart standby people --skip-lost')
+    await eventually('the copy', async () => (await target.rows('people')).includes(5))
+    assert.deepEqual(await target.rows('people'), [0, 2, 3, 4, 5])
+  })

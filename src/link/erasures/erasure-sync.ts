@@ -10,6 +10,7 @@ import { obstacleTo } from '../../../storage/journal/obstacles.ts'
 import { countOf, positionsOf, runsOf } from '../../../storage/parquet/positions.ts'
 import { Serial } from '../../../storage/tasks/serial.ts'
 import type { Offset, TopicId, Uuid } from '../../../storage/types.ts'
+import { endsAtSource } from '../admin/promotion.ts'
 import { hasDiverged } from '../halted-mirrors.ts'
 import { topicsOfLink } from '../mirror-changes.ts'
 import type { LinkedTopic } from '../mirror-changes.ts'
@@ -23,6 +24,8 @@ type Erasure = DecodedResponseOf<typeof FollowErasures>['erasures'][number]
 const ROUND_MS = 30_000
 /** The link starts no erasure while this many are running, which leaves capacity for the erasures that users request here. */
 const RUNNING_MAX = 50
+/** Enough for a mirror that keeps up, and less than a forced promotion waits for a round. */
+const CATCH_UP_MS = 2000
 const GAP =
   'Records that had left the source before its erasure, and that this mirror may still have. Erase them here, with the key or the condition.'
 
@@ -31,8 +34,6 @@ export class ErasureSync {
   problem: string | null = null
   readonly #context: LinkContext
   readonly #rounds = new Serial()
-  /** For each erasure that waits in `#hasCaughtUp`: the ends of its topic at the source when the link first saw it. */
-  readonly #sourceEnds = new Map<Uuid, readonly Offset[]>()
 
   constructor(context: LinkContext) {
     this.#context = context
@@ -65,9 +66,7 @@ export class ErasureSync {
     const mirrors = new Map(topics.map(topic => [topic.mirror.sourceId!, topic]))
     const ended: Uuid[] = []
     let failure: unknown
-    const erasures = await this.#ask(mirrors, [])
-    for (const id of this.#sourceEnds.keys()) if (!erasures.some(erasure => erasure.id === id)) this.#sourceEnds.delete(id)
-    for (const erasure of erasures) {
+    for (const erasure of await this.#ask(mirrors, [])) {
       const topic = mirrors.get(erasure.topicId)
       if (topic === undefined || journal.state.erasures.has(erasure.id)) continue
       if ((await readReceipt(engine.store, { topicId: topic.id, id: erasure.id })) !== null) ended.push(erasure.id)
@@ -87,17 +86,22 @@ export class ErasureSync {
     return erasures
   }
 
-  /** Whether the mirror's `ends` have reached those that the source had after it began an erasure. Rejects with SourceError. */
-  async #hasCaughtUp(id: Uuid, { name }: LinkedTopic, ends: readonly Offset[]): Promise<boolean> {
-    const { source } = this.#context
-    if (!this.#sourceEnds.has(id)) {
-      const { topics } = await source.metadata([name])
-      const found = (await source.offsets([...topics.values()], 'end')).get(name)
-      if (!Array.isArray(found) || found.length === 0)
-        throw found instanceof SourceError ? found : new SourceError(`the source has no offsets for the topic ${name}`)
-      this.#sourceEnds.set(id, found)
-    }
-    return this.#sourceEnds.get(id)!.every((end, partition) => end <= (ends[partition] ?? 0))
+  /** Flushes a mirror. Returns by partition the offset below which its table has all records. */
+  async #flush({ id, partitions }: LinkedTopic): Promise<Offset[]> {
+    const shards: Shards<ErasureCalls> = this.#context.engine.shardNetwork.of({ id: null, topicId: id })
+    const flushes = (await Promise.all(shards.ids.map(shardId => shards.call(shardId, 'flushForErasure', null)))).flat()
+    const ends = Array.from({ length: partitions }, () => 0)
+    for (const [partition, , flushed] of flushes) ends[partition] = flushed
+    return ends
+  }
+
+  /** Whether the table of a mirror has all that its source has now, at the latest after `CATCH_UP_MS`. Rejects with SourceError. */
+  async #catchesUp(topic: LinkedTopic, ends: readonly Offset[]): Promise<boolean> {
+    const { source, scope } = this.#context
+    if (topic.mirror.state === 'stopped') return false
+    const wanted = (await endsAtSource(source, [topic])).get(topic.id)!
+    const reach = (own: readonly Offset[]): boolean => wanted.every((end, partition) => end <= (own[partition] ?? 0))
+    return reach(ends) || ((await scope.sleep(CATCH_UP_MS)) && reach(await this.#flush(topic)))
   }
 
   /** Begins to repeat an erasure in a mirror. Does nothing if it has to wait for a later round. */
@@ -105,18 +109,15 @@ export class ErasureSync {
     const { engine, journal, env, scope, log, link } = this.#context
     // In a mirror that has diverged, the source's offsets may refer to other records.
     if (hasDiverged(topic.mirror) || journal.state.erasures.size >= RUNNING_MAX) return
-    const shards: Shards<ErasureCalls> = engine.shardNetwork.of({ id: null, topicId: topic.id })
-    const flushes = (await Promise.all(shards.ids.map(shardId => shards.call(shardId, 'flushForErasure', null)))).flat()
-    const ends = Array.from({ length: topic.partitions }, () => 0)
-    for (const [partition, , flushed] of flushes) ends[partition] = flushed
+    const ends = await this.#flush(topic)
     const runs = [...runsOf(new Map(listed.map(({ partition, bounds }) => [partition, bounds])))]
     // Wait until these offsets are flushed here: a fetch from before the erasure may still deliver their records, and erasing beyond the
     // end would hit new records after a forced promotion.
     if (topic.mirror.state !== 'stopped' && runs.some(({ partition, last }) => last >= (ends[partition] ?? 0))) return
-    const earlier = earlierChoices.find(choice => choice === condition)
-    // In a mirror that is behind, an erased record can be the newest of its key although the source has a later one. The earlier records
-    // of that key, which the source keeps, would be erased here.
-    if (earlier === 'erase' && topic.mirror.state !== 'stopped' && !(await this.#hasCaughtUp(id, topic, ends))) return
+    const choice = earlierChoices.find(one => one === condition)
+    // In a mirror that is behind, an erased record can be the newest of its key although the source has a later one, so only the listed
+    // records are erased. To wait for the lag instead would leave them all if the source is lost meanwhile.
+    const earlier = choice === 'erase' && !(await this.#catchesUp(topic, ends)) ? undefined : choice
     const copied = runs.map(run => ({ ...run, last: Math.min(run.last, (ends[run.partition] ?? 0) - 1) }))
     const positions = positionsOf(copied.filter(({ first, last }) => first <= last))
     const [name, principal, records] = [{ id, topicId: topic.id }, `Link:${link().name}`, countOf(positions)]
