@@ -59,6 +59,7 @@ export interface ErasureSources {
 interface Repetition {
   readonly positions: Positions
   readonly searches: readonly FingerprintSearch[]
+  readonly unspared?: Positions | undefined
   /**
    * Set if a derived topic has missed erasures in its source topics: the ids of these erasures, and by source topic id the erased records
    * from which it may have rows.
@@ -83,6 +84,7 @@ const LEFT = 'records which had left the topic between the backup and the erasur
 /** What a restore cannot repeat of an erasure, or not exactly. */
 const losses = {
   condition: `selected by a condition, which is not stored. So the restore misses ${LEFT}`,
+  followed: `repeated by offsets alone, because it has followed an erasure in a source. That misses ${LEFT}`,
   fingerprints: `repeated by offsets alone, for lack of fingerprints. That misses ${LEFT}, and appended rows without offsets`,
   equals: 'repeated for appended rows by their key and value, so it also removes rows that equal an erased one',
   offsets: 'not repeated in full, because it has the offsets of another cluster',
@@ -146,10 +148,10 @@ export async function findLaterErasures(
     await known.copyTo(store, new Set(descents.map(({ id }) => id)), clusterId)
     const request = { clusterId, requestedMs: atMs, requestedBy: `backup ${backup.id}`, condition: 'restore', warnings: 0 } as const
     const orders = restored.flatMap(({ topic, ends }): ErasureOrder[] => {
-      const { positions, searches, ofSources } = repetitions.get(topic.id) ?? {}
+      const { positions, searches, unspared, ofSources } = repetitions.get(topic.id) ?? {}
       if (positions === undefined || searches === undefined) return []
       const { id: topicId, name } = renamed(topic)
-      const own = { records: countOf(positions), positions, searches }
+      const own = { records: countOf(positions), positions, searches, unspared }
       const byOrigins = ofSources && {
         records: 0,
         positions: new Map(),
@@ -273,14 +275,16 @@ class KnownErasures {
       const scope = { from, below, ...(relation === 'later' && { appendedFrom: nextVersion() }) }
       const searches = [...(hasFingerprints ? [{ topicId, id, ...scope }] : []), ...(order.searches ?? [])]
       for (const search of searches) await this.#keep(fingerprintsKey(search))
-      const { positions } = (await this.#decode(erasureKey(order, 'found'), decodeOrder)) ?? order
-      parts.push({ positions: intersection(positions, positionsBetween([], from)), searches })
+      const found = (await this.#decode(erasureKey(order, 'found'), decodeOrder)) ?? order
+      const positions = intersection(found.positions, positionsBetween([], from))
+      parts.push({ positions, searches, unspared: order.earlier === 'keep' ? positions : order.unspared })
       if (relation === 'running' || (hasFingerprints && order.condition === 'key')) continue
       const { lossStamp, hasAppendedRows } = (saved ??= await this.#savedTable(topic))
       const isOmitted = !hasFingerprints && order.fingerprints !== 'unneeded'
       if (hasFingerprints && hasAppendedRows) lost.push(['equals', id])
       if (shared === null) lost.push(['offsets', id])
-      else if (order.lossStamp !== lossStamp || (isOmitted && hasAppendedRows)) lost.push([isOmitted ? 'fingerprints' : 'condition', id])
+      else if (found.lossStamp !== lossStamp || (isOmitted && hasAppendedRows))
+        lost.push([isOmitted ? 'fingerprints' : order.condition === 'source' ? 'followed' : 'condition', id])
     }
     const ofSources = await this.#ofSources(topic, lost)
     parts.push(...(await this.#ofLaterMirrors(topic, ends, lost)))
@@ -295,6 +299,7 @@ class KnownErasures {
     return {
       positions: union(parts.map(({ positions }) => positions)),
       searches: parts.flatMap(({ searches }) => searches),
+      unspared: union(parts.flatMap(({ unspared }) => unspared ?? [])),
       ...(ofSources !== undefined && { ofSources }),
     }
   }
@@ -327,7 +332,7 @@ class KnownErasures {
           if (positions === null) others.set(requestOf(order), order.id)
           else {
             erased.push(positions)
-            if (order.lossStamp !== '' && !repeated.has(order.id)) lost.push(['source', order.id])
+            if (found.lossStamp !== '' && !repeated.has(order.id)) lost.push(['source', order.id])
             repeated.add(order.id)
           }
         }

@@ -6,10 +6,10 @@
 import { envelopesOf } from '../current/envelopes.ts'
 import type { KeyIds } from '../current/table-format.ts'
 import type { TableState } from '../delta/table-state.ts'
-import { countOf, difference, runsOf, union } from '../parquet/positions.ts'
+import { countOf, difference, intersection, runsOf, union } from '../parquet/positions.ts'
 import type { Positions } from '../parquet/positions.ts'
 import { atOnce } from '../tasks/at-once.ts'
-import type { Earlier } from './documents.ts'
+import type { ErasureOrder } from './documents.ts'
 import type { HiddenInFile, ListOptions } from './hidden-rows.ts'
 import { visibleRows } from './rows.ts'
 import { FILES_AT_ONCE, filesAt } from './search.ts'
@@ -37,10 +37,11 @@ export interface Settled {
 export async function settleKeys(
   state: TableState,
   selected: Positions,
-  { earlier, hasCurrentTable }: { readonly earlier: Earlier | undefined; readonly hasCurrentTable: boolean },
+  { earlier, unspared = new Map(), hasCurrentTable }: Pick<ErasureOrder, 'earlier' | 'unspared'> & { readonly hasCurrentTable: boolean },
   deps: Dependencies,
 ): Promise<Settled> {
-  const positions = earlier === undefined ? await withoutNeededDeletes(state, selected, deps) : selected
+  const positions =
+    earlier === undefined ? union([await withoutNeededDeletes(state, selected, deps), intersection(unspared, selected)]) : selected
   const older: Positions = earlier === 'erase' || hasCurrentTable ? await earlierRecords(state, positions, 'all', deps) : new Map()
   if (earlier === 'erase') return { positions: union([positions, older]), spared: 0, revived: new Map() }
   // If there are too many to list, all records from the first of them on are applied again.

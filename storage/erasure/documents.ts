@@ -46,6 +46,8 @@ export interface ErasureOrder extends ErasureFacts {
   readonly earlier?: Earlier | undefined
   /** The earlier records that stay, from which the current-state table gets the rows of their keys again. */
   readonly revived?: Positions | undefined
+  /** In a restore: the records of erasures that have kept earlier ones. A delete among them is erased although its key comes back. */
+  readonly unspared?: Positions | undefined
   /** When the selection ended. Absent in orders of release 0.3.0 and of restores, as is `fingerprints`. */
   readonly searchedMs?: number
   /** `unneeded`: offsets are enough to find all its records. `omitted`: there would be too many fingerprints. */
@@ -154,6 +156,7 @@ export function decodeOrder(bytes: Uint8Array, key: string): ErasureOrder {
     }),
     ...(fields.has('earlier') && { earlier: fields.oneOf('earlier', earlierChoices) }),
     ...(fields.has('revived') && { revived: decodePositions(fields, 'revived') }),
+    ...(fields.has('unspared') && { unspared: decodePositions(fields, 'unspared') }),
     ...(fields.has('link') && { link: fields.string('link') }),
     ...(fields.has('searchedMs') && { searchedMs: fields.count('searchedMs') }),
     ...(fields.has('fingerprints') && { fingerprints: fields.oneOf('fingerprints', ['written', 'unneeded', 'omitted']) }),
@@ -183,9 +186,11 @@ function decodeKeys(fields: JsonFields): ErasedKeys {
 function encodeOrder(order: ErasureOrder): Uint8Array[] {
   const listed = (positions: Positions): object[] => Array.from(positions, ([partition, bounds]) => ({ partition, bounds }))
   const origins = order.origins && Array.from(order.origins, ([source, positions]) => ({ source, positions: listed(positions) }))
-  const revived = order.revived === undefined || order.revived.size === 0 ? undefined : listed(order.revived)
+  const [revived, unspared] = [order.revived, order.unspared].map(some =>
+    some === undefined || some.size === 0 ? undefined : listed(some),
+  )
   return encodeDocument(
-    { ...order, positions: listed(order.positions), revived, origins },
+    { ...order, positions: listed(order.positions), revived, unspared, origins },
     order.searches === undefined ? FORMAT : SEARCH_FORMAT,
   )
 }

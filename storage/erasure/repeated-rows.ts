@@ -2,6 +2,7 @@
  * Completes an erasure that a restore or a mirror repeats, for the history that this copy of the topic has (ADR 27). A restore also finds
  * records by their fingerprints, which are keyed hashes of keys and records (ADR 27).
  */
+import { lossStampOf } from '../current/losses.ts'
 import { decodePath } from '../delta/actions.ts'
 import { readCommits } from '../delta/load.ts'
 import { sourceTag, spansOf } from '../delta/spans.ts'
@@ -75,8 +76,9 @@ export async function searchRepeated(
   // The source of a mirror has erased all records of these keys that it still had.
   if (order.condition === 'key') found.push(await rowsBefore(state, order.positions, deps))
   const hasCurrentTable = (await current?.withLog(log => log.read())) != null
-  const { positions, spared, revived } = await settleKeys(state, union(found), { earlier: order.earlier, hasCurrentTable }, deps)
-  return { ...order, positions, revived, records: countOf(positions), gaps: [...gaps, ...sparedGaps(spared)] }
+  const { positions, spared, revived } = await settleKeys(state, union(found), { ...order, hasCurrentTable }, deps)
+  const lossStamp = lossStampOf(state, { id: order.topicId, partitions: order.ends.length })
+  return { ...order, positions, revived, lossStamp, records: countOf(positions), gaps: [...gaps, ...sparedGaps(spared)] }
 }
 
 /** Returns the offsets assigned to the backup's appended rows. Rows appended from `version` on are new, and are left out. */

@@ -11,7 +11,7 @@ import type { Manifest } from '../../storage/backup/target.ts'
 import { encodeCommit } from '../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
 import { readReceipt, writeOrder } from '../../storage/erasure/documents.ts'
-import type { ErasureName } from '../../storage/erasure/documents.ts'
+import type { ErasureName, ErasureOrder } from '../../storage/erasure/documents.ts'
 import { beginning, driveErasures } from '../../storage/erasure/driver.ts'
 import { leaveFingerprints } from '../../storage/erasure/fingerprints.ts'
 import { findKeys, flushAll } from '../../storage/erasure/selection.ts'
@@ -108,8 +108,8 @@ export class Site {
     return (await this.#rows(name)).map(({ text }) => text).join(' ')
   }
 
-  /** By a key, or by a condition on the texts of `send`. `isOld`: as release 0.3.0 did it. */
-  async erase(name: string, by: string | RegExp, isOld = false): Promise<ErasureName> {
+  /** By a key, or by a condition on the texts of `send`. `isOld`: as release 0.3.0 did it. `more`: other fields of the order. */
+  async erase(name: string, by: string | RegExp, isOld = false, more: Partial<ErasureOrder> = {}): Promise<ErasureName> {
     const { env, store } = this
     await env.clock.sleep(1000)
     const erasure = { id: env.uuid(), topicId: this.topic(name).id }
@@ -130,7 +130,15 @@ export class Site {
           lossStamp: lossStampOf(state, this.topic(name)),
           fingerprints: await leaveFingerprints(erasure, { state, positions, keys }, deps),
         }
-    await writeOrder(store, { ...request, condition: keys ? 'key' : 'where', records: countOf(positions), ends, positions, ...left })
+    await writeOrder(store, {
+      ...request,
+      condition: keys ? 'key' : 'where',
+      records: countOf(positions),
+      ends,
+      positions,
+      ...left,
+      ...more,
+    })
     await this.broker.journal.append(() => beginning(erasure))
     return erasure
   }
