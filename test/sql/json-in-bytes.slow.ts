@@ -61,6 +61,21 @@ test('JSON in a topic of bytes', async t => {
     ])
   })
 
+  await t.test('an object that was empty, or lacked the named member, gets the types of later rows', async () => {
+    const early = Array.from({ length: 550 }, () => ({ stats: {}, note: 'none', parts: [{}] }))
+    await create(api, 'docks', [...early, { note: 1 }], bytes)
+    await send(api, 'docks', early)
+    const repeated = ['stats.n', 'note.n', 'parts[1].n'].map(name => `SELECT max(${name}) FROM docks`)
+    for (const sql of repeated) assert.deepEqual(await rows(sql), [[null]])
+    await send(
+      api,
+      'docks',
+      [9, 10].map(n => ({ stats: { n, city: 'Oslo' }, note: { n }, parts: [{ n }] })),
+    )
+    for (const sql of repeated) assert.deepEqual(await rows(sql), [[10]], sql)
+    assert.deepEqual(await rows('SELECT stats.city FROM docks ORDER BY "offset" DESC LIMIT 1'), [['Oslo']])
+  })
+
   await t.test('the names and kinds in deleted rows are forgotten', async () => {
     const typeOf = async (name: string) => (await rows(`SELECT any_value(typeof(${name})) FROM likes`))[0]![0]
     const types = async () => [await typeOf('users'), await typeOf('n')]

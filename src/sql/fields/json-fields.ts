@@ -15,6 +15,7 @@ type JsonPath = readonly (string | null)[]
 export interface JsonColumn {
   readonly name: string
   readonly key: string
+  /** An object without members stays one here, although its column is JSON: later values can still make it a struct. */
   readonly structure: Structure
   /** Whether some values have numbers that a DOUBLE may round. */
   readonly hasLongNumbers: boolean
@@ -42,7 +43,8 @@ export function withColumns(select: string, columns: readonly JsonColumn[], hasR
   const all = identifier('bayou fields')
   const extracted = `json_extract(${documentOf(hasRepeats)}, [${columns.map(({ key }) => pointerTo([key])).join(', ')}]) AS ${all}`
   const values = columns.map(
-    ({ name, structure }, at) => `json_transform(${all}[${at + 1}], ${literal(JSON.stringify(structure))}) AS ${identifier(name)}`,
+    ({ name, structure }, at) =>
+      `json_transform(${all}[${at + 1}], ${literal(JSON.stringify(withValidKeys(structure)))}) AS ${identifier(name)}`,
   )
   return `SELECT * EXCLUDE (${all}), ${values.join(', ')} FROM (SELECT *, ${extracted} FROM (${select}))`
 }
@@ -165,12 +167,12 @@ export class JsonFields {
   }
 
   /**
-   * An object whose keys are not valid in a struct stays JSON. If `rests` says that only some of its fields are needed, it becomes a struct
-   * of these fields. So does a value whose JSON type differs between messages.
+   * If `rests` says that only some fields are needed of an object whose keys are not valid in a struct, it becomes a struct of these
+   * fields. So does a value whose JSON type differs between messages.
    */
   async #fitted(path: readonly string[], structure: Structure, rests: readonly (readonly string[])[]): Promise<Structure> {
     const isPartial = rests.length > 0 && rests.every(rest => rest.length > 0)
-    if (!isPartial || Array.isArray(structure) || (typeof structure === 'string' && structure !== 'JSON')) return withValidKeys(structure)
+    if (!isPartial || Array.isArray(structure) || (typeof structure === 'string' && structure !== 'JSON')) return structure
     let entries: (readonly [string, Structure])[]
     if (typeof structure !== 'string' && hasValidKeys(structure)) entries = Object.entries(structure)
     else {
@@ -180,7 +182,7 @@ export class JsonFields {
     }
     const fitted: [string, Structure][] = []
     for (const [key, inner] of entries) fitted.push([key, await this.#fitted([...path, key], inner, restsOf(rests, key))])
-    return fitted.length === 0 ? 'JSON' : Object.fromEntries(fitted)
+    return Object.fromEntries(fitted)
   }
 
   async #row(aggregates: readonly string[]): Promise<unknown[]> {
@@ -210,6 +212,7 @@ function mapNumbers(structure: Structure, path: JsonPath, map: (type: string, pa
   return Object.fromEntries(Object.entries(structure).map(([key, inner]) => [key, mapNumbers(inner, [...path, key], map)]))
 }
 
+/** An object whose keys are not valid in a struct stays JSON. */
 function withValidKeys(structure: Structure): Structure {
   if (typeof structure === 'string') return structure
   if (Array.isArray(structure)) return structure.map(withValidKeys)
