@@ -23,7 +23,9 @@ async function outcomeOf(url: string, route, name: string, headers) {
   const { method, path, body } = route.request(name)
   const response = await fetch(url + path, { method, body, headers: { 'content-type': 'application/json', ...headers } })
   const text = await response.text()
-  assert.ok(response.status !== 500 && !/INVALID_INPUT|NO_SUCH_ROUTE/.test(text.slice(0, 1000)), `${route.key}: ${text.slice(0, 300)}`)
+  // A request of the grid must get as far as the checks of access. That a topic has no current-state table is found after them.
+  const isMalformed = /INVALID_INPUT|NO_SUCH_ROUTE/.test(text.slice(0, 1000)) && !text.includes('has no current-state table')
+  assert.ok(response.status !== 500 && !isMalformed, `${route.key}: ${text.slice(0, 300)}`)
   return { status: response.status, text, isClosed: response.status === 403 && (method === 'HEAD' || text.includes('http.api')) }
 }
 
