@@ -239,7 +239,8 @@ describe(`a link to Kafka ${kafkaVersion}`, { concurrency: true }, () => {
     for (const message of ['c', bad]) await source.send('micros', message)
     await stopsAt(5)
     await eventually('the record before it', async () => (await target.bounds('micros'))[0]![1] === 5)
-    assert.deepEqual(await target.rows('micros'), [0, 2, 4])
+    await assert.rejects(target.rows('micros'), /The mirror micros may be missing records/)
+    assert.deepEqual(await target.rows('micros', '--allow-incomplete'), [0, 2, 4])
   })
 
   it('moves a group at its next record, passes producers on, and promotes', async () => {

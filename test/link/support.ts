@@ -282,9 +282,9 @@ export class Target extends Side {
   }
 
   /** The offsets in partition 0 of the table. */
-  async rows(topic: string): Promise<number[]> {
+  async rows(topic: string, ...flags: string[]): Promise<number[]> {
     const statement = `SELECT "offset" FROM "${topic}" WHERE "partition" = 0 ORDER BY 1`
-    const lines = await this.#queries.run(() => this.ok(['sql', '--csv', '--limit', '100000', statement]))
+    const lines = await this.#queries.run(() => this.ok(['sql', '--csv', '--limit', '100000', ...flags, statement]))
     return lines.trim().split(/\r?\n/).slice(1).map(Number)
   }
 }
