@@ -188,7 +188,7 @@ const tables: Scene[] = [
     faults: [
       fault('the query of a derived topic fails', { BayouDerivedTopicHalted: 11 }, async site => {
         await site.create('source', { 'bayou.value.format': 'json' })
-        await site.call('POST', '/derived-topics', { name: 'derived', sql: 'SELECT 2 // id AS id FROM source', onError: 'stop' })
+        await site.call('POST', '/derived-topics', { name: 'derived', sql: 'SELECT key, 2 // id AS id FROM source', onError: 'stop' })
         return () => site.write('source', { value: { id: 0 } })
       }),
     ],
@@ -284,7 +284,8 @@ const links: Scene = {
       return () => site.call('PATCH', '/links/paused', { paused: true })
     }),
     fault('a source deletes what was not copied', { 'BayouMirrorStopped link="gap"': 3 }, async site => {
-      const source = await site.link('gap')
+      // Without a retention, records are deleted only on purpose, and the mirror follows.
+      const source = await site.link('gap', {}, { 'retention.ms': '604800000' })
       return async () => {
         await site.call('PATCH', '/links/gap', { paused: true })
         await site.world.clock.sleep(10_000)

@@ -79,10 +79,10 @@ export class Site<In extends World = FaultyWorld> extends Cluster {
   }
 
   /** Links to a new cluster, which has a topic of the same name. Returns that cluster. */
-  async link(name: string, settings = {}): Promise<Site<In>> {
+  async link(name: string, settings = {}, configs = {}): Promise<Site<In>> {
     const source = new Site(this.world, name)
     await source.start(1)
-    await source.create(name)
+    await source.create(name, configs)
     const bootstrap = `127.0.0.1:${source.anyBroker()!.kafkaPort}`
     await this.call('POST', '/links', { name, bootstrap, topics: name, schemaRegistry: '', ...settings })
     return source
