@@ -37,7 +37,7 @@ export interface Codec {
   readonly styles: readonly string[]
   /** Further styles that the values so far suggest. */
   observedStyles(): readonly string[]
-  /** The fields that the current style never prints, and that its template leaves out. */
+  /** The fields that the current style does not print, and that its template marks as `absent`. */
   readonly unprinted?: readonly ColumnField[] | undefined
   /** Returns false if there is no such style. */
   setStyle(style: string): boolean

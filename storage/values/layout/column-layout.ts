@@ -6,7 +6,7 @@
 import { precisionMax } from '../decimal-type.ts'
 import { avroDeclared, protoDeclared } from '../declared/declared-types.ts'
 import { pathLengthMax } from '../schema-growth.ts'
-import { hasDefault } from './layout.ts'
+import { hasDefault, isAbsentMode } from './layout.ts'
 import type { AvroScalar, EnumType, FieldMode, LayoutFormat, LayoutType, ProtoScalar } from './layout.ts'
 
 export type ColumnType =
@@ -63,12 +63,17 @@ export function hasOwnLeaf(type: ColumnType): boolean {
   return type[0] === 'array' ? hasOwnLeaf(type[1]) : type[0] !== 'nullable' || hasOwnLeaf(type[2])
 }
 
+/** The `unprinted` fields of a record go into a second list, which release 0.10.0 ignores: it would print their defaults. */
 export function printColumnLayout({ root, enums }: ColumnLayout, unprinted: readonly ColumnField[] = []): string {
   const left = new Set<unknown>(unprinted)
   // Leave out the objects (`Source`, `Filled`): only reading needs them.
   const isKept = (part: unknown): boolean => typeof part !== 'object' || (Array.isArray(part) && !left.has(part))
-  const isEmpty = (part: unknown[]): boolean => part[0] === 'record' && Array.isArray(part[1]) && part[1].length === 0
-  const printed = (part: unknown[]): unknown => (isEmpty(part) && part !== (root as unknown) ? emptyRecord : part.filter(isKept))
+  const printed = (part: unknown[]): unknown => {
+    const fields = part[0] === 'record' && Array.isArray(part[1]) ? (part[1] as ColumnField[]) : null
+    if (fields?.length === 0 && part !== (root as unknown)) return emptyRecord
+    const absent = fields?.filter(field => left.has(field)).map(field => field.with(3, field[3]!.replace('default', 'absent'))) ?? []
+    return absent.length === 0 ? part.filter(isKept) : ['record', fields, absent]
+  }
   // Only modes begin like that: neither a column nor a symbol has a space.
   const plain = (part: unknown): unknown => (typeof part === 'string' && hasDefault(part as FieldMode) ? 'optional' : part)
   return JSON.stringify([root, ...enums], (_, part: unknown) => (Array.isArray(part) ? printed(part) : plain(part)))
@@ -78,7 +83,7 @@ export function printColumnLayout({ root, enums }: ColumnLayout, unprinted: read
 export function parsedColumnLayout(format: LayoutFormat, text: string): ColumnLayout | null {
   let parsed: unknown
   try {
-    parsed = JSON.parse(text)
+    parsed = JSON.parse(text, format === 'protobuf' && text.includes('"absent ') ? withAbsentFields : undefined)
   } catch {
     return null
   }
@@ -88,6 +93,11 @@ export function parsedColumnLayout(format: LayoutFormat, text: string): ColumnLa
   const isRoot = root[0] === 'record' || (root[0] === 'union' && format === 'avro')
   const check = new Check(format, enums.length)
   return isRoot && check.fields(root[1], root[0] === 'union', 0) ? { root: root as unknown as GroupType, enums } : null
+}
+
+function withAbsentFields(_name: string, part: unknown): unknown {
+  const hasLists = Array.isArray(part) && part[0] === 'record' && Array.isArray(part[1]) && Array.isArray(part[2])
+  return hasLists ? ['record', part.slice(1, 3).flat()] : part
 }
 
 const shared = 'boolean float double string bytes'
@@ -116,7 +126,8 @@ class Check {
     // Require a leaf in every part, so that the work for a row is proportional to its leaves.
     if (fields.length - typed.length > 1 || (typed.length === 0 && (isUnion || depth > 0))) return false
     return typed.every(([, type, number, mode, oneof = 0]) => {
-      if (this.#format === 'protobuf' && !(isIn(number, 1, 2 ** 29 - 1) && modes.includes(mode) && isIn(oneof, 0, intMax))) return false
+      const isMode = modes.includes(mode) || isAbsentMode(mode)
+      if (this.#format === 'protobuf' && !(isIn(number, 1, 2 ** 29 - 1) && isMode && isIn(oneof, 0, intMax))) return false
       return this.#type(type, depth + 1, true)
     })
   }

@@ -49,11 +49,16 @@ export type LayoutType = InlineType | number
  * - `packed`: all elements behind one tag
  * - `group`: as `optional`, between a start and an end tag
  * - `default <hex>`: if it is set; otherwise its column has the value with these bytes. A declared default of zero is `implicit`
+ * - `absent <hex>`: in a template, a `default` field that the message lacked. It is written if another program has changed its column
  */
-export type FieldMode = 'implicit' | 'optional' | 'required' | 'packed' | 'group' | `default ${string}`
+export type FieldMode = 'implicit' | 'optional' | 'required' | 'packed' | 'group' | `default ${string}` | `absent ${string}`
 
 export function hasDefault(mode: FieldMode | undefined): mode is `default ${string}` {
   return mode?.startsWith('default ') === true
+}
+
+export function isAbsentMode(mode: unknown): mode is `absent ${string}` {
+  return typeof mode === 'string' && /^absent ([0-9a-f]{2})+$/.test(mode)
 }
 
 /** The bytes of the zero of any type. */
@@ -61,7 +66,8 @@ const zeros = new Uint8Array(8)
 
 /** Returns the bytes that stand for a single field in a message that lacks it, or null if it has no value there. */
 export function absentValueOf(mode: FieldMode | undefined): Uint8Array | null {
-  return hasDefault(mode) ? Buffer.from(mode.slice('default '.length), 'hex') : mode === 'implicit' ? zeros : null
+  if (hasDefault(mode) || isAbsentMode(mode)) return Buffer.from(mode.slice(mode.indexOf(' ') + 1), 'hex')
+  return mode === 'implicit' ? zeros : null
 }
 
 /** A field or a branch of a union. Avro has only the first two parts. */

@@ -5,7 +5,7 @@
  * must not change.
  *
  * While values are read, a style also lists the fields with a declared default that a message lacks, each after a `-`. A template has no such
- * list, and leaves these fields out of its layout instead.
+ * list, and marks these fields as `absent` in its layout instead.
  */
 import { convertedPart, withSpellings } from '../declared/conversions.ts'
 import { isProtoDeclared } from '../declared/declared-types.ts'

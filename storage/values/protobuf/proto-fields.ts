@@ -118,14 +118,17 @@ export class Field {
 
   print(): void {
     if (this.isRepeated) return this.#printRepeated()
-    if (this.#hasDefault && !this.choice) return skipEntries(this.#moved)
     if (!this.#isImplicit && !this.#isRequired && this.#guide!.level() < this.#depth) return skipEntries(this.#moved)
     const { out } = this.#site
     const before = out.used
     putVarint(out, this.tag, 0)
     const start = out.used
     this.#print()
-    if (this.#isImplicit && out.bytes[start] === 0 && !this.choice && isZero(out.bytes, start, out.used)) out.used = before
+    if (this.choice || this.#absentValue === null) return
+    if (this.#isImplicit ? isZero(out.bytes, start, out.used) : isSame(this.#absentValue.bytes, out.bytes, start, out.used))
+      out.used = before
+    // Release 0.10.0 never prints the field with the template of this style.
+    else if (this.#hasDefault) throw malformed
   }
 
   #readValue(row: number, repetition: number, message: number): void {
@@ -159,6 +162,12 @@ export class Field {
 /** In every wire type, the zero is the one value whose bytes are all 0. */
 export function isZero(bytes: Uint8Array, start: number, end: number): boolean {
   for (let at = start; at < end; at++) if (bytes[at] !== 0) return false
+  return true
+}
+
+function isSame(value: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
+  if (end - start !== value.length) return false
+  for (let at = 0; at < value.length; at++) if (bytes[start + at] !== value[at]) return false
   return true
 }
 

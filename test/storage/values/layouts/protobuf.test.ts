@@ -45,13 +45,35 @@ describe('Protobuf columns', () => {
       rows,
     )
     assert.deepEqual(read(''), [null, { a: '-2', b: false, all: [] }])
-    assert.doesNotMatch(rows.template()!, /"a"|default|-\d/)
+    const [style, layout] = rows.template()!.split(/ (?=\[)/)
+    assert.doesNotMatch(style + JSON.stringify(JSON.parse(layout!)[0][1]), /"a"|default|absent|-\d/)
     assert.deepEqual(read('0803 1000'), [null, { a: '-2', b: false, all: [] }])
     assert.match(rows.template()!, /\["a","sint32",1,"optional"\]/)
     assert.deepEqual(read('0802 1001 22030a0179'), [null, { a: '1', b: true, all: [], one: { s: 'y' } }])
     assert.deepEqual(read('2200'), ['encoding', { a: '-2', b: false, all: [], one: { s: 'x' } }])
     assert.deepEqual(read('2801'), [null, { a: '-2', b: false, all: [], c: '1' }])
     assert.deepEqual(read('1a00 1a030a0179'), ['encoding', { a: '-2', b: false, all: [{ s: 'x' }, { s: 'y' }] }])
+  })
+
+  it('print a field that the message lacked if another program has replaced its default', () => {
+    const fields = 'optional int32 a = 1 [default = 5]; optional string s = 2 [default = "x"]; optional int32 n = 3;'
+    const rows = new Rows()
+    const read = readerOf(proto2(`message M { ${fields} repeated N all = 4; } message N { ${fields} }`), rows)
+    assert.equal(read('1801 22021801')[0], null)
+    const ofAbsent = rows.template()!
+    for (const [updated, printed] of [
+      ['0807 1801 22021801', '0807 1801 22021801'],
+      ['0800 1200 22051201791801 22021802', '0800 1200 22051201791801 22021802'],
+      ['0805 120178 1801 220408051801', '1801 22021801'],
+    ]) {
+      read(updated!)
+      assert.equal(rows.printed(ofAbsent), printed!.replaceAll(' ', ''))
+    }
+  })
+
+  it('keep their bytes if the default of a field that they lack is too long for a template', () => {
+    const read = readerOf(proto2(`message M { optional string s = 1 [default = "${'x'.repeat(40_000)}"]; optional int32 n = 2; }`))
+    assert.equal(read('1001')[0], 'columns')
   })
 
   it('have times before 1970, in lists, and none that is invalid', () => {
