@@ -11,10 +11,11 @@
  */
 import { avroDefault } from '../avro/avro-defaults.ts'
 import { avroBaseOf } from '../layout/avro-base.ts'
-import { hasDefault, isGroup, nullBranchOf, resolved, rootGroupOf } from '../layout/layout.ts'
-import type { EnumType, FilledField, InlineType, Layout, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
+import { absentValueOf, hasDefault, isGroup, nullBranchOf, resolved, rootGroupOf } from '../layout/layout.ts'
+import type { EnumType, FieldMode, FilledField, InlineType, Layout, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
 import { leafTypeOf } from '../layout/leaf-types.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
+import { WireInput } from '../layout/wire-input.ts'
 import { wire as wireTypes, wireOf } from '../protobuf/proto-skip.ts'
 import { branchesOf, hasValue, kindOf, matchBranches, matchFields, matchMessages } from './matching.ts'
 
@@ -250,7 +251,7 @@ class Resolver {
     const item =
       hasDefault(readMode) && !this.#isWriterNewer && kinds[0] !== kinds[1]
         ? this.#copy(toItem, this.#reader)
-        : this.#type(fromItem, toItem)
+        : (this.#enumWithDefault(fromItem, toItem, readMode) ?? this.#type(fromItem, toItem))
     if (to !== toItem) return [name, ['array', item], number!, from === fromItem && mode !== 'group' ? 'optional' : mode!]
     // A newer writer's zero must not become NULL, and its message has no zero. It has its own defaults.
     const keepsMode =
@@ -258,6 +259,18 @@ class Resolver {
       (mode === 'implicit' || hasDefault(mode) || hasDefault(readMode) || (readMode === 'implicit' && isMessage(kinds[0])))
     const used = keepsMode ? mode! : readMode === 'required' && mode !== 'required' ? 'optional' : readMode!
     return oneof === undefined || used === 'implicit' || hasDefault(used) ? [name, item, number!, used] : [name, item, number!, used, oneof]
+  }
+
+  /** Returns null unless both types are enums, and the writer's lacks the symbol that the reader has for an absent field. */
+  #enumWithDefault(written: LayoutType, read: LayoutType, readMode: FieldMode | undefined): LayoutType | null {
+    const [from, to, bytes] = [resolved(written, this.#writer), resolved(read, this.#reader), absentValueOf(readMode)]
+    if (this.#isWriterNewer || bytes === null || typeof from === 'string' || from[0] !== 'enum' || to[0] !== 'enum') return null
+    const input = new WireInput()
+    input.open(bytes, 0, bytes.length)
+    const number = input.varint()
+    if (from[2]!.includes(number)) return null
+    const extended: EnumType = ['enum', [...from[1], String(number)], [...from[2]!, number]]
+    return this.#indexOf(`${written as number} ${read as number} ${number}`, () => this.#enum(extended, to as EnumType, read as number))
   }
 }
 

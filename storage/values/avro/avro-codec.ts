@@ -128,6 +128,8 @@ class AvroCodec implements Codec {
     const filled = branches.filter(({ leaves }) => leaves.length > 0)
     const guides = branches.map(({ leaves }) => (leaves.length === 0 ? null : guideOf(leaves)))
     const nullBranch = fields.findIndex(([, type]) => type === 'null')
+    // An empty text leaves the column of a time NULL.
+    const ofNulls = nullBranch < 0 && (fields[0]![1] === 'iso-date' || fields[0]![1] === 'iso-timestamp') ? 0 : nullBranch
     const depth = path.length
     return {
       leaves: branches.flatMap(({ leaves }) => leaves),
@@ -142,7 +144,7 @@ class AvroCodec implements Codec {
       print: () => {
         let index = 0
         while (index < guides.length && (guides[index]?.level() ?? 0) <= depth) index++
-        if (index === guides.length) index = nullBranch
+        if (index === guides.length) index = ofNulls
         if (index < 0) throw malformed
         const taken = branches[index]!
         putInt(site, index)

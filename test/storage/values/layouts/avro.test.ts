@@ -268,3 +268,9 @@ describe('costly Avro', () => {
     assert.deepEqual([long.reason, long.row()], ['columns', { value_value: 'f2' }])
   })
 })
+
+it('a union without null prints the empty text of a time in its first branch, whose columns are all NULL', () => {
+  const rows = new Rows()
+  const time = { type: 'string', 'connect.name': 'io.debezium.time.ZonedTimestamp' }
+  assert.equal(rows.add(avroLayout(record('R', { a: [time, 'boolean'] })).declared!, bytesOf('00 00')), null)
+})

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { resolve } from '../../../../storage/values/auto/resolution.ts'
 import { checkValue } from '../../../../storage/values/layout/layout-reader.ts'
 import { messageLayout } from '../../../../storage/values/layout/layout.ts'
 import { Rows, bytesOf, hex, protoLayout } from './support.ts'
@@ -68,6 +69,18 @@ describe('Protobuf columns', () => {
     ]) {
       read(updated!)
       assert.equal(rows.printed(ofAbsent), printed!.replaceAll(' ', ''))
+    }
+  })
+
+  it('name the default of a later version whose symbol the writer lacks', () => {
+    for (const number of [0, 3, -1]) {
+      const writer = proto2('message M { optional E e = 1; } enum E { A = 1; B = 2; }')
+      const read = readerOf(resolve(writer, proto2(`message M { optional E e = 1 [default = C]; } enum E { A = 1; C = ${number}; }`)))
+      assert.deepEqual(['', '0801', '0802'].map(read), [
+        [null, { e: 'C' }],
+        [null, { e: 'A' }],
+        [null, { e: 'B' }],
+      ])
     }
   })
 
