@@ -49,6 +49,8 @@ export class FieldNode {
   hasPlainValues = false
   /** By name in lower case. */
   readonly children = new Map<string, FieldNode>()
+  /** The `foldedName` of each child. */
+  readonly foldedNames = new Set<string>()
   /** The children that have an owner, by its name. */
   readonly byField = new Map<string, FieldNode>()
   /** Fields of the object for which no column was left. */

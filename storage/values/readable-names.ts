@@ -16,7 +16,7 @@ const nameLengthMax = 400
 export function isFreeName(parent: FieldNode, name: string, shape: Shape | null): boolean {
   if (parent.children.has(name.toLowerCase()) || (parent.parent === null && takenAtTop.has(name))) return false
   if (shape === null) return true
-  if (hasSameLetters(parent, name)) return false
+  if (parent.foldedNames.has(foldedName(name))) return false
   if (looksLikeVariant(parent, name, shape)) return false
   let root = parent
   while (root.parent !== null) root = root.parent
@@ -25,11 +25,8 @@ export function isFreeName(parent: FieldNode, name: string, shape: Shape | null)
 }
 
 /** Spark ignores more than lower case does: it takes `ı` for `i`, and `ς` for `σ`. */
-function hasSameLetters({ children }: FieldNode, name: string): boolean {
-  const isAscii = (text: string): boolean => !/[^ -~]/.test(text)
-  const folded = (text: string): string => text.toLowerCase().toUpperCase().replaceAll('\u0307', '')
-  const [isPlain, wanted] = [isAscii(name), folded(name)]
-  return children.keys().some(other => !(isPlain && isAscii(other)) && folded(other) === wanted)
+export function foldedName(name: string): string {
+  return name.toLowerCase().toUpperCase().replaceAll('\u0307', '')
 }
 
 /** DuckDB 1.5 takes a struct of two strings with these names for a VARIANT, and then refuses its table. */

@@ -16,7 +16,7 @@ import type { Shape } from './field-node.ts'
 import type { LeafType } from './leaf-column.ts'
 import { MissedFields } from './missed-fields.ts'
 import type { MissReason } from './missed-fields.ts'
-import { isFreeName } from './readable-names.ts'
+import { foldedName, isFreeName } from './readable-names.ts'
 import { isRepeatedStep, listStep, mapStep } from './repeats.ts'
 import { joinedSqlType } from './sql-types.ts'
 import type { FieldSqlType, SqlType } from './sql-types.ts'
@@ -447,6 +447,7 @@ export class ValueSchema {
     const node = new FieldNode(parent, name, type, isNew, isLeaf ? this.leaves.length : -1)
     if (isLeaf) this.leaves.push(node)
     parent.children.set(name.toLowerCase(), node)
+    parent.foldedNames.add(foldedName(name))
     if (isNew && type === 'struct') this.#newStructs++
     return node
   }

@@ -40,6 +40,8 @@ describe('two fields never share a column', () => {
     ['a b', 'a_b', 'a_b', 'a_b_2'],
     ['a_b', 'a b', 'a_b', 'a_b_2'],
     ['a b', 'a,b', 'a_b', 'a_b_2'],
+    ['id', 'ıd', 'id', 'ıd_2'],
+    ['ıd', 'id', 'ıd', 'id_2'],
     ['key', 'value_key', 'value_key', 'value_key_2'],
     ['value_key', 'key', 'value_key', 'value_key_2'],
     ['\ud800', '\udc00', '_', '__2'],
