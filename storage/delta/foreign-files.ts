@@ -72,6 +72,8 @@ export class ForeignFiles {
   bytesUpdatedAt = -1
   /** The keys of the files that have the rows of such commits, until a backfill replaces them. */
   readonly updated = new Set<string>()
+  /** By the key of a file with rows that another program has copied, the `unfilledMarksOf` the files that they come from. */
+  readonly unfilledMarks = new Map<string, readonly string[]>()
   /** The last appended files that left the table. They return if the rewrite that took them is undone. */
   readonly #left = new Map<string, FileOrigin>()
   /** Appends whose rows claim offsets. */

@@ -34,7 +34,8 @@ import { parseStats } from './stats.ts'
 import type { OffsetRange, ReadStats } from './stats.ts'
 import { currentTag } from './table-file.ts'
 import type { TableFile } from './table-file.ts'
-import { asUntyped, hasValuesAsBytes, isTyped, marksOfAdd, stalenessOf } from './typing.ts'
+import { asUntyped, hasValuesAsBytes, isTyped, marksOfAdd, stalenessOf, typingOf } from './typing.ts'
+import { unfilledMarksOf } from './unfilled.ts'
 
 export type { TableFile }
 
@@ -304,6 +305,8 @@ export class Snapshot implements SnapshotView {
     if (file?.hasOnlyColumns !== false) return
     this.foreign.updated.add(key)
     this.foreign.bytesUpdatedAt = Math.max(this.foreign.bytesUpdatedAt, version)
+    // The checkpoint has hidden the marks of the files that the rows come from.
+    if (typingOf(this.metadata)?.isComplete !== true) this.foreign.unfilledMarks.set(key, [untypedMark])
     if (file.marks !== '' || stalenessOf(this.metadata) === null) return
     // As `asUntyped` does for a commit. The slices of the file refer to this object.
     Object.assign(file, { marks: untypedMark })
@@ -450,14 +453,23 @@ export class Snapshot implements SnapshotView {
   }
 
   *#followUpdates(version: number, commit: Commit): Steps {
-    const { updated, bytesUpdatedAt } = this.foreign
+    const { updated, bytesUpdatedAt, unfilledMarks } = this.foreign
+    const copies: string[] = []
+    yield* eachInSteps(commit.removes.length === 0 ? [] : commit.adds, ({ path, tags }) => {
+      if (!isOwnCommit(commit) || parseMarks(tags?.[typingKey] ?? undefined).includes(unmarkedMark)) copies.push(decodePath(path))
+    })
     let hasUpdates = bytesUpdatedAt === version
-    yield* eachInSteps(
-      updated.size === 0 ? [] : commit.removes,
-      ({ path }) => (hasUpdates = updated.delete(decodePath(path)) || hasUpdates),
-    )
-    yield* eachInSteps(hasUpdates ? commit.adds : [], ({ path, tags }) => {
-      if (!isOwnCommit(commit) || parseMarks(tags?.[typingKey] ?? undefined).includes(unmarkedMark)) updated.add(decodePath(path))
+    const marks = new Set<string>()
+    yield* eachInSteps(copies.length + updated.size + unfilledMarks.size === 0 ? [] : commit.removes, remove => {
+      const [key, file] = [decodePath(remove.path), this.liveFile(remove)]
+      hasUpdates = updated.delete(key) || hasUpdates
+      for (const mark of [...(unfilledMarks.get(key) ?? []), ...(file === undefined ? [] : unfilledMarksOf(file))]) marks.add(mark)
+      unfilledMarks.delete(key)
+    })
+    const inherited = [...marks]
+    yield* eachInSteps(copies, key => {
+      if (hasUpdates) updated.add(key)
+      if (inherited.length > 0) unfilledMarks.set(key, inherited)
     })
   }
 

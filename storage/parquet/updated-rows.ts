@@ -32,8 +32,11 @@ export interface Edits {
   readonly isUpdated: boolean
   /** Whether the format has changed. Another hint can make another time or decimal of the same field. */
   readonly hasOtherFormat: boolean
-  /** The messages in which a NULL in place of a field is an update. */
-  readonly nulls: 'none' | 'json' | 'all'
+  /**
+   * Whether the fields were in their columns before the update. If not, a NULL proves nothing, and its row keeps the message, which may have
+   * the only copy of that field.
+   */
+  readonly isFilled: boolean
 }
 
 /** The encoder's budget of work is that of one file, so it is replaced from time to time. */
@@ -56,9 +59,8 @@ export class UpdatedRows {
    */
   has({ typed, value }: RowView, row: number, record: StoredRecord): boolean {
     if (typed?.hasTemplates !== true || lengthAt(value, row) < 0) return false
-    const [{ isUpdated, hasOtherFormat, nulls }, isJson] = [this.#edits, record.schemaId === undefined]
-    if (!isUpdated && !isJson) return false
-    const nullsCount = nulls === 'all' || (nulls === 'json' && isJson)
+    const { isUpdated, hasOtherFormat, isFilled } = this.#edits
+    if (!isUpdated && record.schemaId !== undefined) return false
     if (this.#encoder === null || this.#rows === ROWS_PER_ENCODER) [this.#encoder, this.#rows] = [new ValueEncoder(this.#options), 0]
     const at = this.#rows++
     this.#encoder.take(record, at, record.schemaId)
@@ -78,10 +80,19 @@ export class UpdatedRows {
       const isElsewhere = (leaf: LeafValues): boolean =>
         leaf.path.some((name, i) => name !== old.path[i] && withoutTypeSuffix(name) === withoutTypeSuffix(old.path[i] ?? '')) &&
         valuesOf(leaf, typed.from + row, false).length > valuesOf(filled.get(pathName(leaf.path)), at, false).length
-      differs ||= after.length >= before.length || (nullsCount && !isUnfit && !typed.leaves.some(isElsewhere))
+      if (after.length >= before.length) differs = true
+      else if (isNanosColumn(fresh, filled) || typed.leaves.some(isElsewhere)) continue
+      else if (!isFilled || isUnfit) return false
+      else differs ||= isUpdated
     }
     return isTyped && differs
   }
+}
+
+/** Such a column is NULL in the rows from before the first time with nanoseconds. */
+function isNanosColumn({ path }: LeafValues, leaves: ReadonlyMap<string, LeafValues>): boolean {
+  const [, time] = /^(.+)_nanos(?:_\d+)?$/.exec(path.at(-1)!) ?? []
+  return time !== undefined && leaves.get(pathName([...path.slice(0, -1), time]))?.type === 'timestamp'
 }
 
 const printed = new PrintedBytes(256)

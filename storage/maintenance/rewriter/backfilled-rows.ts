@@ -1,6 +1,7 @@
 /** Derives the typed columns for the rows of one data file, as a flush would now. */
 import { isEditedByOthers } from '../../delta/table-state.ts'
 import { typingOf, wasTyped } from '../../delta/typing.ts'
+import { isUnfilled } from '../../delta/unfilled.ts'
 import { mergedBytesMax } from '../../delta/file-weight.ts'
 import type { SnapshotView, TableFile } from '../../delta/snapshot.ts'
 import { encodeGrowing } from '../../flush/growing-columns.ts'
@@ -50,5 +51,6 @@ function editsOf(snapshot: SnapshotView, { key }: TableFile): Edits | undefined 
   const hasOtherFormat = typing === null || typing.swap?.columns === null
   if (!isEditedByOthers(snapshot) || (hasOtherFormat && !isUpdated)) return undefined
   // Another format or schema may put values into columns that were NULL before.
-  return { isUpdated, hasOtherFormat, nulls: !isUpdated || hasOtherFormat ? 'none' : wasTyped(typing) ? 'all' : 'json' }
+  const isFilled = !hasOtherFormat && wasTyped(typing) && !isUnfilled(snapshot.foreign.unfilledMarks.get(key) ?? [], snapshot.metadata)
+  return { isUpdated, hasOtherFormat, isFilled }
 }
