@@ -62,6 +62,8 @@ export interface Mirror {
   readonly told?: readonly number[]
   /** Set once transactional records were copied. Releases before 0.4.0 drop this field, and the next such record sets it again. */
   readonly hasTransactions?: boolean
+  /** By partition: one more than the newest leader epoch of the source's batches, or 0 if none is known. 0.10.0 drops this field. */
+  readonly epochs?: readonly number[]
   /** If `stopped`: why. If `copying`: why it may differ from its source. */
   readonly reason?: string
   /** The code of `reason`. Releases before 0.6.0 drop this field, so read it with `causeOf`. */
@@ -141,6 +143,7 @@ export function decodeMirror(fields: JsonFields): Mirror {
     ...(fields.has('history') && { history: fields.countList('history') }),
     ...(fields.has('told') && { told: fields.countList('told') }),
     ...(fields.has('hasTransactions') && { hasTransactions: fields.boolean('hasTransactions') }),
+    ...(fields.has('epochs') && { epochs: fields.countList('epochs') }),
     ...(fields.has('reason') && { reason: fields.string('reason') }),
     ...(cause !== undefined && { cause }),
     ...(fields.has('attempt') && { attempt: fields.string('attempt') }),

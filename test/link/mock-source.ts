@@ -10,6 +10,7 @@ import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import { ListGroups } from '../../protocol/messages/16-list-groups.ts'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
+import { OffsetForLeaderEpoch } from '../../protocol/messages/23-offset-for-leader-epoch.ts'
 import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
 import { DescribeLogDirs } from '../../protocol/messages/35-describe-log-dirs.ts'
 import { decodeRequestHeader, encodeResponseFrame } from '../../protocol/messages/header.ts'
@@ -28,15 +29,19 @@ export function serveFrames(socket, answerTo) {
   })
 }
 
-/** `logs`: by partition, its start, its end and the offsets that have a record. A fetch at one of the `slow` offsets returns nothing. */
+/**
+ * `logs`: by partition, its start, its end and the offsets that have a record. A fetch at one of the `slow` offsets returns nothing. With a
+ * `topicId`, all batches have the leader epoch 3, which has ended if a log has an `epochEnd`.
+ */
 export async function mockSource(
   t,
-  { clusterId, topic, logs, configs = {}, setOnTopic = {}, logDirs = {}, timestamp, transactionsFrom = Infinity },
+  { clusterId, topic, logs, configs = {}, setOnTopic = {}, logDirs = {}, timestamp, transactionsFrom = Infinity, topicId },
 ) {
   const produceBytes = []
   const batchAt = baseOffset =>
     encodeBatch({
       baseOffset,
+      ...(topicId && { leaderEpoch: 3 }),
       ...(baseOffset >= transactionsFrom && { transactional: true, producerId: 1, producerEpoch: 0, baseSequence: 0 }),
       records: [{ timestamp: timestamp ?? Date.now(), key: Buffer.from(`${baseOffset}`), value: null }],
     })
@@ -51,12 +56,22 @@ export async function mockSource(
     [ApiVersions, 0, () => ({ apiKeys: apis.map(([{ key }, version]) => ({ apiKey: key, minVersion: version, maxVersion: version })) })],
     [
       Metadata,
-      4,
+      topicId ? 10 : 4,
       () => ({
         clusterId,
         brokers: [{ nodeId: 1, host: '127.0.0.1', port: server.address().port }],
         topics: [
-          { name: topic, partitions: logs.map((_, partitionIndex) => ({ partitionIndex, leaderId: 1, replicaNodes: [1], isrNodes: [1] })) },
+          {
+            name: topic,
+            topicId,
+            partitions: logs.map(({ epochEnd }, partitionIndex) => ({
+              partitionIndex,
+              leaderId: 1,
+              leaderEpoch: epochEnd === undefined ? 3 : 4,
+              replicaNodes: [1],
+              isrNodes: [1],
+            })),
+          },
         ],
       }),
     ],
@@ -109,6 +124,22 @@ export async function mockSource(
           logDir,
           topics: [{ name: topic, partitions: [{ partitionIndex: 0, partitionSize }] }],
         })),
+      }),
+    ],
+    [
+      OffsetForLeaderEpoch,
+      2,
+      ({ topics: [{ partitions }] }) => ({
+        topics: [
+          {
+            topic,
+            partitions: partitions.map(({ partition }) => ({
+              partition,
+              leaderEpoch: 3,
+              endOffset: logs[partition].epochEnd ?? logs[partition].end,
+            })),
+          },
+        ],
       }),
     ],
     [ListGroups, 0, () => ({ groups: [] })],

@@ -6,7 +6,7 @@ import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { eventually } from '../support/broker.ts'
 import { mockSource } from './mock-source.ts'
 import { startBayou } from './start-bayou.ts'
-import { ask } from './support.ts'
+import { Target, ask } from './support.ts'
 
 describe('a link', { concurrency: true }, () => {
   it("passes the offsets that Redpanda's compaction leaves at the end, but not those that it is slow to return", async t => {
@@ -92,6 +92,34 @@ describe('a link', { concurrency: true }, () => {
       await copied(4)
       assert.equal((await target.mirror('old', 'users', ({ lag }) => lag === 0)).problem, null)
       await target.ok('link status old')
+    })
+
+  for (const [title, configs, later, stops] of [
+    ['compacted the last record', compact, { end: 4, offsets: [0, 3] }, false],
+    ['compacted it after a clean election', compact, { end: 4, offsets: [0, 3], epochEnd: 3 }, false],
+    ['deleted it after a clean election', kept, { start: 3, end: 4, offsets: [3], epochEnd: 3 }, false],
+    ['compacted it after an unclean election', compact, { end: 4, offsets: [0, 3], epochEnd: 2 }, true],
+  ] as const)
+    it(`${stops ? 'stops' : 'goes on'} after a restart if a source with leader epochs has ${title}`, async t => {
+      const [cluster, before] = await startBayou(t, 1)
+      const logs = [{ end: 3, offsets: [0, 1, 2] }]
+      const topicId = 'ABEiM0RVZneImaq7zN3u_w'
+      const { address } = await mockSource(t, {
+        clusterId: 'old',
+        topic: 'users',
+        topicId,
+        logs,
+        setOnTopic: configs,
+        timestamp: Date.now(),
+      })
+      await before.ok(`link create old --bootstrap ${address} --topics users`)
+      await eventually('the records', async () => (await before.bounds('users'))[0][1] === 3)
+      await cluster.brokers[0].stop()
+      logs[0] = later
+      const target = Target.of(await cluster.add(0))
+      t.after(() => target.close())
+      await target.mirror('old', 'users', ({ state, lag }) => (stops ? state === 'stopped' : state === 'copying' && lag === 0))
+      await eventually('the records', async () => (await target.bounds('users'))[0][1] === (stops ? 3 : 4))
     })
 
   it('is checked for transactions that began later, and not in the first partition', async t => {

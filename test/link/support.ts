@@ -252,7 +252,9 @@ export class Target extends Side {
       here = JSON.stringify(await this.bounds(topic))
       return here === there
     }
-    await eventually(topic, isSame).catch((error: Error) => assert.fail(`${error.message}: ${here} here, and ${there} at the source`))
+    await eventually(topic, isSame).catch(async (error: Error) =>
+      assert.fail(`${error.message}: ${here} here, and ${there} at the source\n${(await this.run('link list --json')).out}`),
+    )
   }
 
   /** Waits as `caughtUp`, and compares all records. Returns those of partition 0. */

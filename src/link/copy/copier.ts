@@ -3,7 +3,6 @@
  * source broker, and handles failed fetches.
  */
 import { KafkaError } from '../../../protocol/errors.ts'
-import { currentTableOf } from '../../../storage/current/location.ts'
 import { isMirror } from '../../../storage/journal/links.ts'
 import type { MirrorCause } from '../../../storage/journal/links.ts'
 import { shardIdsOf } from '../../../storage/journal/shards.ts'
@@ -29,10 +28,13 @@ import { Followers, isAtFollower } from './followers.ts'
 import { MirrorPartition } from './mirror-partition.ts'
 import type { Route, Stretch } from './mirror-partition.ts'
 import { Pace } from './pace.ts'
+import { storeEpochs } from './source-epochs.ts'
 import { uncomparedReason } from './uncompared.ts'
 
 /** Minimum time between two rounds, so that changes in quick succession are handled together. */
 const ROUND_MS_MIN = 20
+/** The source's leader epochs that change within this time share an entry of the journal. */
+const EPOCHS_MS = 50
 /** Limit of concurrent searches for a partition's last record. Each may read from a table. */
 const SEARCHES_MAX = 8
 
@@ -45,6 +47,7 @@ export class Copier implements FetcherOwner {
   #partitions = new Map<StoredPartitionLog, MirrorPartition>()
   readonly #fetchers = new Map<number, Fetcher>()
   readonly #loop: WorkLoop
+  readonly #epochLoop: WorkLoop
   readonly #searches = new Slots(SEARCHES_MAX)
   readonly #logLimiter: RateLimiter
   #isStale = true
@@ -62,6 +65,8 @@ export class Copier implements FetcherOwner {
       partition => this.failed(partition, null),
     )
     this.#loop.start(ROUND_MS_MIN, () => this.#round())
+    this.#epochLoop = new WorkLoop(env.clock, scope, context.log)
+    this.#epochLoop.start(EPOCHS_MS, () => storeEpochs(context, [...this.#partitions.values()]))
   }
 
   changed(): void {
@@ -108,6 +113,10 @@ export class Copier implements FetcherOwner {
     const admitted = this.#logLimiter.admit('failed')
     if (admitted !== null)
       log.warn({ topic: partition.shard.name, reason: problem, ...admitted }, 'a link cannot copy a topic, and tries again')
+  }
+
+  storeEpochs(): void {
+    this.#epochLoop.wake()
   }
 
   redirect(stretch: Stretch, brokerId: number): void {
@@ -246,7 +255,7 @@ export class Copier implements FetcherOwner {
     // The mirror also deletes the records below the source's start. So a last record that can no longer be compared matters only if a table
     // keeps its row.
     const last = searched?.end === log.logEndOffset && start <= searched.end && searched.end <= end ? searched.last : null
-    const isGone = last !== null && last.offset < start && keepsRows(partition)
+    const isGone = last !== null && last.offset < start && partition.keepsRows
     const uncompared = isGone ? await uncomparedReason(this.#context, partition, last.offset) : null
     if (!this.isCopying(partition)) return
     if (uncompared !== null) return this.stop(partition, 'uncompared', uncompared)
@@ -311,13 +320,9 @@ export class Copier implements FetcherOwner {
 function skippableBelow(partition: MirrorPartition): Offset {
   const [{ record }, { log }] = [partition.shard, partition]
   const isPurged = record.configs['retention.ms'] === '-1' && (record.configs['retention.bytes'] ?? '-1') === '-1'
-  if (isRepartitionTopic(record.name) || (isPurged && !keepsRows(partition))) return Infinity
-  const history = keepsRows(partition) && log.logEndOffset > 0 ? undefined : record.mirror?.history
+  if (isRepartitionTopic(record.name) || (isPurged && !partition.keepsRows)) return Infinity
+  const history = partition.keepsRows && log.logEndOffset > 0 ? undefined : record.mirror?.history
   return Math.max(partition.skipBelow, history?.[log.partition] ?? 0)
-}
-
-function keepsRows({ shard, log }: MirrorPartition): boolean {
-  return log.config.tableRetentionMs !== undefined || currentTableOf(shard.record) !== null
 }
 
 /** Resolves to whether everything below the offset has become durable. */

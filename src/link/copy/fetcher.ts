@@ -26,6 +26,7 @@ import type { Followers } from './followers.ts'
 import type { MirrorPartition, Stretch } from './mirror-partition.ts'
 import { overtakenReason } from './missed-tombstones.ts'
 import type { Pace } from './pace.ts'
+import { hasNewEpoch } from './source-epochs.ts'
 import { noteTransactions } from './source-transactions.ts'
 import { uncomparedReason } from './uncompared.ts'
 
@@ -45,6 +46,7 @@ export interface FetcherOwner {
   failed(partition: MirrorPartition, problem: string | null): void
   stop(partition: MirrorPartition, cause: MirrorCause, why: string): void
   followStart(partition: MirrorPartition): void
+  storeEpochs(): void
 }
 
 const WAIT_MS = 500
@@ -207,6 +209,8 @@ export class Fetcher {
     partition.lastTimestamp ??= partition.searched?.last?.timestamp ?? null
     const overtaken = overtakenReason(partition, fetched, env.clock.now())
     if (overtaken !== null) return this.#owner.stop(partition, 'overtaken', overtaken)
+    // These batches come again with the next fetch, so other partitions need not wait for the journal.
+    if (hasNewEpoch(this.#context, partition, fetched)) return this.#owner.storeEpochs()
     const marking = noteTransactions(this.#context, partition, fetched)
     if (marking !== null) await marking
     const hasRoom =

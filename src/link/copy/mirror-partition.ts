@@ -2,6 +2,7 @@
  * The copy state of one mirror partition while this broker leads it. The fetch position is the end of its log, so none of this state has to
  * be stored.
  */
+import { currentTableOf } from '../../../storage/current/location.ts'
 import type { Env } from '../../../storage/env.ts'
 import type { LastRecord } from '../../../storage/link/last-record.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
@@ -51,6 +52,8 @@ export class MirrorPartition {
   gapFrom: Offset
   /** Timestamp of the last record that was copied; null if none is known. */
   lastTimestamp: number | null = null
+  /** The newest leader epoch that this leader has seen in the source's batches. */
+  seenEpoch = -1
   /** When this leader last saw that the mirror had all stable records of the source. */
   caughtUpMs = -Infinity
   isMovingStart = false
@@ -62,6 +65,11 @@ export class MirrorPartition {
     this.gapFrom = log.logEndOffset
     this.writers = new OtherWriters(env.clock.now())
     this.supervisor = new Supervisor(env, patience)
+  }
+
+  /** Whether a table keeps rows that the source has deleted. */
+  get keepsRows(): boolean {
+    return this.log.config.tableRetentionMs !== undefined || currentTableOf(this.shard.record) !== null
   }
 
   /** Below this offset, the mirror may lack records of the source. */
