@@ -12,9 +12,10 @@ import { resultPath } from './calls.ts'
 import type { Column, Inspection, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
-import { hasTypedRows, messagesOfKeys, namesValue, withMessages } from './fields/messages.ts'
+import { hasTypedRows, includesValue, messagesOfKeys, namesValue, withMessages } from './fields/messages.ts'
 import { withMessageFields } from './fields/message-fields.ts'
 import { withoutInnerNames } from './fields/table-use.ts'
+import type { TableUse } from './fields/table-use.ts'
 import { topicViewOf } from './fields/topic-view.ts'
 import type { FieldServices, TopicView } from './fields/topic-view.ts'
 import type { Job } from './job.ts'
@@ -126,6 +127,8 @@ async function answer(
     return view.maintained === undefined ? view.columns({ topic, fields, metadata: state?.metadata ?? null }).map(({ name }) => name) : []
   }
   const inspection = { ...parsed, tableUses: parsed.tableUses.map(use => withoutInnerNames(use, columnsOf)) }
+  const usesOf = ({ path }: Name): TableUse[] => inspection.tableUses.filter(use => pathText(use.table) === pathText(path))
+  const readsMessages = (name: Name): boolean => name.view.maintained === undefined && usesOf(name).some(includesValue)
   for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true, hasMessages: hasTypedRows(source) })
   const warnings: string[] = []
   const lacks: string[] = []
@@ -137,7 +140,7 @@ async function answer(
     const { view, topic } = name
     const { rows: all, table, current } = sources.get(topic.id)!
     const formats = topics.formatsOf(topic)
-    const uses = inspection.tableUses.filter(use => pathText(use.table) === pathText(name.path))
+    const uses = usesOf(name)
     const common = { job, topic, table, uses, warnings, lacks, passing }
     const ofMaintained = { ...common, id: `bayou current ${index}`, limits: topics.stepLimits, values: formats.values }
     const maintained = (await view.maintained?.({ ...ofMaintained, layouts: topics.layouts, current: current ?? null })) ?? null
@@ -163,8 +166,10 @@ async function answer(
     else if (maintained === null) views.push({ ...shown, messages: { records: covered, select: async () => ({ select, lacks: [] }) } })
     else {
       const messages = messagesOfKeys(job, shown, all)
-      const withValue = namesValue(shown) ? await messages?.select() : undefined
-      lacks.push(...(withValue?.lacks ?? []))
+      // A star takes the messages only if the statement reads the whole topic anyway.
+      const isTopicRead = current === undefined || names.some(other => other.topic.id === topic.id && readsMessages(other))
+      const withValue = namesValue(shown) || (isTopicRead && uses.some(includesValue)) ? await messages?.select() : undefined
+      if (namesValue(shown)) lacks.push(...(withValue?.lacks ?? []))
       views.push({ ...shown, messages, select: withValue?.select ?? select })
     }
     definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${views.at(-1)!.select}`)

@@ -49,6 +49,19 @@ test('value is the message in the current state and for an erasure', async () =>
   assert.equal(preview.records, 1)
 })
 
+test('a whole row of the current state equals that of its record', async () => {
+  for (const hasTable of [false, true]) {
+    const topic = `staff_${hasTable}`
+    await create(topic, ['{"name":"Ann"}', '{"name":"Bob"}'], { 'bayou.current.table': String(hasTable) })
+    await send(topic, '{"name":"Cy"}')
+    await expect(`SELECT name FROM (FROM ${topic} EXCEPT FROM current.${topic})`, ['Ann'])
+    await expect(`SELECT count(*) FROM (FROM ${topic} INTERSECT ALL FROM current.${topic})`, [2])
+    await expect(`SELECT name FROM ${topic} t WHERE t NOT IN (SELECT c FROM current.${topic} c)`, ['Ann'])
+  }
+  await expect("SELECT count(COLUMNS('^value$')) FROM current.staff_false", [2])
+  assert.ok((await rowsOf(api, "FROM current.staff_false WHERE name = 'Cy'"))[0]!.includes('{"name":"Cy"}'))
+})
+
 test('only the files that a statement covers are read for value', async () => {
   await create('parts', ['{"n":0}'])
   for (let n = 1; n < 4; n++) await rowsOf(api, 'SELECT count(*) FROM parts').then(() => send('parts', `{"n":${n}}`))
@@ -113,6 +126,29 @@ test('a pattern that takes only some columns of a field is refused', async () =>
   await expect("SELECT count(COLUMNS('^n')), sum(COLUMNS('^id$')) FROM picked", [1, 1, 3])
   await expect(`SELECT count(COLUMNS('^n$')) FROM picked WHERE "offset" < 2`, [1])
   await expect("SELECT count(COLUMNS('^x$')), count(COLUMNS(['x', 'id'])) FROM picked, range(1) r(x)", [3, 2, 3])
+})
+
+test('a field of several columns is refused if it is taken from a whole row', async () => {
+  await mixed('packed', [{ id: 1, n: 1 }], [{ id: 2, n: 'n/a' }])
+  const rows = ['SELECT unnest(p)', 'SELECT unnest(arg_max(p, id))', 'SELECT max(COLUMNS(*))'].map(
+    one => `${one} FROM packed p WHERE id > 0`,
+  )
+  for (const from of [...rows, 'PIVOT packed ON id USING count(*)']) await advised(`SELECT count(n) FROM (${from})`, /"n_string"/)
+  const last = 'FROM (SELECT arg_max(p, id) AS last FROM packed p)'
+  await advised(`SELECT last.n ${last}`, /"n_string"/)
+  await expect(`SELECT last.n, last.n_string ${last}`, [null, 'n/a'])
+  await expect(`SELECT last.id ${last}`, [2])
+  const step = 'SELECT p.* FROM packed p, r WHERE p.id = r.id - 1 AND r.n IS NOT NULL'
+  await advised(`WITH RECURSIVE r AS (FROM packed WHERE id = 2 UNION ALL ${step}) SELECT count(*) FROM r`, /"n_string"/)
+  assert.equal((await rowsOf(api, 'SELECT p.*, r.n FROM packed p JOIN range(3) r(n) ON r.n = p.id')).length, 2)
+})
+
+test('the other spelling of a field is refused if it is taken from a whole row or a struct', async () => {
+  await create('trades', ['{"t":1,"T":2,"k":{"v":3,"V":4}}'])
+  const last = 'FROM (SELECT arg_max(r, "offset") AS last FROM trades r)'
+  await advised(`SELECT last."T" ${last}`, /The field "T" is in/)
+  await advised('SELECT candle."V" FROM (SELECT k AS candle FROM trades)', /The field "k"."V" is in/)
+  await expect(`SELECT last.t, last.k.v ${last}`, [1, 3])
 })
 
 test('a boolean beside other values is cast to a number', async () => {

@@ -118,7 +118,8 @@ class Walk {
     if (node['type'] === 'RECURSIVE_CTE_NODE') ctes.set(folded(String(node['cte_name'])), none)
     const parts = [...children(node, 'children'), child(node, 'left'), child(node, 'right')].filter(part => 'type' in part)
     const columns = joined(parts.map(part => this.query(part, { ...outer, ctes })))
-    if (node['setop_all'] === false) takeAll(columns)
+    if (node['setop_all'] === false || /^(EXCEPT|INTERSECT)$/.test(String(node['setop_type']))) takeAll(columns)
+    if (node['type'] === 'RECURSIVE_CTE_NODE') takeUntraced(columns)
     this.#expression(children(node, 'modifiers'), { ...columns, ctes })
     return columns
   }
@@ -182,6 +183,7 @@ class Walk {
           stars: [],
           patterns: [],
           rowNames: [],
+          isUntraced: false,
           decoded: [],
           ordered: [],
           isCompared: false,
@@ -207,7 +209,7 @@ class Walk {
         const groups = ((node['groups'] ?? []) as string[]).map(columnRef)
         this.#expression([node['aggregates'], node['pivots'], groups], scope)
         // Without GROUP BY, all other columns are the groups.
-        if (groups.length === 0) takeAll(source)
+        if (groups.length === 0) takeUntraced(source)
         return none
       }
       case 'SHOW_REF': {
@@ -233,7 +235,7 @@ class Walk {
       return this.#expression(node['expr'], behind(scope, [], parameters), isUnderCondition)
     }
     for (const [operand, role] of rolesIn(node, isUnderCondition)) this.#roles.set(operand, role)
-    if (node['class'] === 'STAR' || node['class'] === 'POSITIONAL_REFERENCE') takeAll(starOf(node, scope))
+    if (node['class'] === 'STAR' || node['class'] === 'POSITIONAL_REFERENCE') takeUntraced(starOf(node, scope))
     const given = argumentsOf(node)
     if (node['class'] === 'STAR' ? 'expr' in node : isStarFilter(node)) this.#pattern(node, scope)
     const first = ORDERING_FUNCTIONS.get(functionOf(node))
@@ -409,6 +411,11 @@ function noteCompared(operands: readonly Located[]): void {
 
 function takeAll({ tables }: Columns): void {
   for (const { use, except } of tables) use.stars.push(except)
+}
+
+function takeUntraced(columns: Columns): void {
+  takeAll(columns)
+  for (const { use } of columns.tables) use.isUntraced = true
 }
 
 function starOf(star: Node, { tables, named }: Columns): Columns {

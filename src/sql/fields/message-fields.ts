@@ -207,18 +207,27 @@ function namedIn({ table, roots, dropped, uses }: TopicView, all = messageColumn
   )
 }
 
-/** Returns the columns that the statement computes with. Inside the lists and structs that it takes, only its words tell. */
+/** Returns the columns that the statement computes with. Inside the lists, structs and whole rows that it takes, only its words tell. */
 function writtenIn(sql: string, { uses }: TopicView, named: readonly NamedColumn[]): Column[] {
   // JSON functions name members in quotes.
   const texts = /->|json/i.test(sql) ? sql : sql.replaceAll(/'[^']*'(?!\s*\])/g, ' ')
   const words = new Set(folded(texts).split(/[^\p{L}\p{N}_]+/u))
-  const hasPaths = uses.some(({ paths }) => paths.length > 0)
+  const isTraced = uses.some(({ paths }) => paths.length > 0) && uses.every(use => !use.isUntraced && use.rowNames.length === 0)
   const written = named.flatMap(({ column, spelled }) =>
-    spelled === null && hasPaths
+    spelled === null && isTraced
       ? []
       : withDescendants(column).filter(one => (one === column && spelled !== null) || words.has(folded(one.names.at(-1)!))),
   )
   return [...new Set(written)]
+}
+
+/** Adds the spellings of the members that the statement takes from a list, a struct or a whole row. */
+function withMembers(sql: string, view: TopicView, named: readonly NamedColumn[]): NamedColumn[] {
+  const members = Array.from(sql.matchAll(/[.[]["']?([\p{L}\p{N}_]+)/gu), ([, name]) => name!)
+  const spellings = Map.groupBy(new Set(members), folded)
+  const direct = new Set(named.flatMap(({ column, spelled }) => (spelled === null ? [] : column)))
+  const inner = writtenIn(sql, view, named).filter(column => !direct.has(column))
+  return [...named, ...inner.flatMap(column => (spellings.get(folded(column.names.at(-1)!)) ?? []).map(spelled => ({ column, spelled })))]
 }
 
 /** Runs a check. If it fails, the result may lack anything. */
@@ -273,7 +282,7 @@ async function textLacks(
     }),
     spellingLacks(
       view,
-      namedIn(view).filter(({ column }) => isOpen(column)),
+      withMembers(sql, view, namedIn(view)).filter(({ column }) => isOpen(column)),
     ),
   )
   return joinedFindings(...found)

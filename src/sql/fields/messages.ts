@@ -6,6 +6,7 @@ import { messageColumn } from '../calls.ts'
 import type { Job } from '../job.ts'
 import { folded } from '../sql-text.ts'
 import type { Table } from '../tables.ts'
+import type { TableUse } from './table-use.ts'
 import { rowsText } from './topic-view.ts'
 import type { Messages, TopicView } from './topic-view.ts'
 
@@ -20,6 +21,11 @@ export function withMessages(rows: string): string {
 
 export function namesValue({ uses }: TopicView): boolean {
   return uses.some(({ paths }) => paths.some(([name]) => folded(name!) === 'value'))
+}
+
+/** Whether a star or a whole row has `value` among its columns. */
+export function includesValue({ stars, rowNames }: TableUse): boolean {
+  return rowNames.length > 0 || stars.some(except => !except.includes('value'))
 }
 
 /** The rows of a current state have no templates, so their messages come from `records`, the rows of the topic. Some of these may be gone. */

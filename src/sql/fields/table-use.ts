@@ -14,6 +14,8 @@ export interface TableUse {
   readonly patterns: readonly string[]
   /** Names that stand for the whole row, unless the table has such a column. */
   readonly rowNames: readonly string[]
+  /** Whether all its columns go into an expression, a PIVOT or a recursion. `paths` then lacks the names that take them out again. */
+  readonly isUntraced: boolean
   /** Columns that are passed to `decode`. */
   readonly decoded: readonly string[]
   /** Values that are sorted, or compared by size. */
