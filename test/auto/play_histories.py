@@ -3,6 +3,7 @@
 play_histories.py BOOTSTRAP HTTP STORE FIRST_SEED SEEDS STEPS. A line `move TOPIC` or `kill` of its output asks the caller to do that; it goes on
 after a line of input. Exit code 1 with the seed and the difference if a table is wrong.
 """
+import datetime
 import json
 import os
 import random
@@ -18,7 +19,7 @@ from cluster_client import ask, client, consumed, http, post, producer, store
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 from pyiceberg.catalog.rest import RestCatalog
 from read_delta import duckdb_connection
-from schema_histories import FORMATS, Json, normal
+from schema_histories import FORMATS, Connect, Json, normal
 
 first_seed, seeds, steps = map(int, sys.argv[4:])
 PARTITIONS = 2
@@ -31,6 +32,15 @@ def without_empty(value):
     if isinstance(value, dict):
         return {name: without_empty(inner) for name, inner in value.items()} or None
     return [without_empty(item) for item in value] or None if isinstance(value, list) else value
+
+
+def without_zones(value):
+    """SQL shows the timestamps of Debezium as local times."""
+    if isinstance(value, dict):
+        return {name: without_zones(inner) for name, inner in value.items()}
+    if isinstance(value, list):
+        return [without_zones(item) for item in value]
+    return value.replace(tzinfo=None) if isinstance(value, datetime.datetime) else value
 
 
 class Topic:
@@ -83,7 +93,7 @@ class Topic:
         if self.random.random() < 0.2:
             ask(f"move {self.name}")
 
-    def difference(self, rows, seen=lambda value: value):
+    def difference(self, rows, seen=lambda value: value, is_sql=False):
         """`rows`: dicts by column. Returns None if they are right."""
         root, is_inferred = self.history.versions[-1], isinstance(self.history, Json)
         got = {(row["partition"], row["offset"]): normal(root, row, is_inferred) for row in rows}
@@ -91,6 +101,8 @@ class Topic:
             return f"{len(rows)} rows for {len(self.sent)} records"
         for place, (_, read) in self.sent.items():
             wanted = normal(root, read(), is_inferred)
+            if is_sql and isinstance(self.history, Connect):
+                wanted = without_zones(wanted)
             if seen(got[place]) != seen(wanted):
                 return f"at {place}\n   got {got[place]}\nwanted {wanted}"
         return None
@@ -105,7 +117,8 @@ class Topic:
         if number < self.auto_at:
             return
         counts["warned" if warnings else "right"] += 1
-        assert warnings or self.difference(rows) is None, f"{self.name}, step {number}, SQL without a warning: {self.difference(rows)}"
+        difference = None if warnings else self.difference(rows, is_sql=True)
+        assert difference is None, f"{self.name}, step {number}, SQL without a warning: {difference}"
 
     def check_all(self, catalog, duckdb):
         # A query waits for the job only for a while.
@@ -123,7 +136,7 @@ class Topic:
             "PyIceberg": lambda: catalog.load_table(("topics", self.name)).scan().to_arrow().to_pylist(),
         }
         for name, read in readers.items():
-            difference = self.difference(read(), without_empty) if name == "PyIceberg" else self.difference(read())
+            difference = self.difference(read(), without_empty) if name == "PyIceberg" else self.difference(read(), is_sql=name == "SQL")
             assert difference is None, f"{self.name}, {name}: {difference}"
         counts["rows"] += len(rows)
 

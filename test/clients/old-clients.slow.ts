@@ -3,7 +3,7 @@
  * per codec, reads COUNT records in a group, prints `partition offset key value headers` for each, and commits. The topic begins with a
  * transaction of a current client.
  *
- * Needs Maven, a JDK, Python and Go; the clients are installed into $BAYOU_CACHE (~/.cache/bayou). ALL=1 adds more releases. Those of
+ * Needs Maven, a JDK, micromamba and Go; the clients are installed into $BAYOU_CACHE (~/.cache/bayou). ALL=1 adds more releases. Those of
  * confluent-kafka have wheels for Python 3.7 only, which PYTHON_3_7 has to name.
  */
 import assert from 'node:assert/strict'
@@ -132,7 +132,10 @@ function java(release: string, format: OldClient['format']): OldClient {
 
 function kafkaPython(version: string, format: OldClient['format']): OldClient {
   // The copy of six in this release cannot be imported from Python 3.12 on.
-  const start: OldClient['start'] = args => python(python37 ?? 'python3', 'kafka-python==1.4.7', 'with_kafka_python.py', [...args, version])
+  const start: OldClient['start'] = async args => {
+    const bin = await run(join(here, '../support/conda.sh'), ['python-3.11', 'python=3.11', 'pip'])
+    return await python(join(bin.trim(), 'python'), 'kafka-python==1.4.7', 'with_kafka_python.py', [...args, version])
+  }
   return { name: `kafka-python 1.4.7, api_version ${version}`, start, format, codecs: ['none', 'gzip'], consumes: true }
 }
 

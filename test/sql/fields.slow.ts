@@ -118,8 +118,11 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect(twice, [[1], [2]], decoded)
   })
 
-  test('an error names the column of a field whose name no column can have', async () => {
-    await create('sheet', 'auto')
+  test('a field whose name no column can have is read from the JSON, or else an error names its column', async () => {
+    await create('typed_sheet', 'auto')
+    await send('typed_sheet', '{"Order ID":1}')
+    await expect('SELECT "order id", Order_ID FROM typed_sheet', [[1, 1]])
+    await create('sheet', 'json')
     await send('sheet', '{"Order ID":1}')
     await refused(
       api.call('POST /sql', { sql: 'SELECT "order id" FROM sheet' }),
