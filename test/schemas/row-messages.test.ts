@@ -71,6 +71,13 @@ test("a value of the schema `bytes` has no length, as Confluent's deserializers 
   assert.deepEqual(messageOf('"bytes"', ['value', 'binary', Buffer.of(255, 216)]), Buffer.of(255, 216))
 })
 
+test('a zero is written for a Protobuf field that declares it as its default', () => {
+  const schema = `syntax = "proto2"; message R { optional int32 n = 1 [default = 0]; optional string s = 2 [default = ""]; }`
+  assert.deepEqual(messageOf(schema, ['n', 'integer', 0], ['s', 'string', '']), Buffer.from('08001200', 'hex'))
+  assert.deepEqual(messageOf(schema, ['n', 'integer', null], ['s', 'string', '']), Buffer.from('1200', 'hex'))
+  assert.deepEqual(messageOf('syntax = "proto3"; message R { int32 n = 1; }', ['n', 'integer', 0]), Buffer.of())
+})
+
 test('a column of another type is taken if nothing is lost', () => {
   for (const [type, column, value, expected] of [
     ['long', 'double', 3, '06'],

@@ -5,7 +5,7 @@
  */
 import { isProtoDeclared } from '../../../values/declared/declared-types.ts'
 import { resolved } from '../../../values/layout/layout.ts'
-import type { EnumType, InlineType, Layout, LayoutField, LayoutType } from '../../../values/layout/layout.ts'
+import type { EnumType, InlineType, Layout, LayoutField, LayoutType, RecordType } from '../../../values/layout/layout.ts'
 import {
   MisfitError,
   booleanOf,
@@ -31,7 +31,7 @@ const MICROS_OF_SECOND = 1_000_000n
 export class ProtobufMessages {
   readonly #layout: Layout
   readonly #out: MessageBytes
-  readonly #sorted = new Map<readonly LayoutField[], readonly LayoutField[]>()
+  readonly #sorted = new Map<RecordType, readonly LayoutField[]>()
 
   constructor(layout: Layout, out: MessageBytes) {
     this.#layout = layout
@@ -42,25 +42,32 @@ export class ProtobufMessages {
   write(row: Cell): void {
     const type = resolved(this.#layout.root, this.#layout)
     if (typeof type === 'string' || type[0] !== 'record') throw new MisfitError('the schema has no message')
-    this.#message(type[1], row, 0)
+    this.#message(type, row, 0)
   }
 
-  #message(fields: readonly LayoutField[], struct: Cell | null, depth: number): void {
+  #message(record: RecordType, struct: Cell | null, depth: number): void {
     // A binary column holds the encoded bytes of a message for which no struct column was created.
     if (struct !== null && typeNameOf(struct) === 'binary') return this.#out.put(bytesOf(struct))
-    if (!this.#sorted.has(fields))
-      this.#sorted.set(
-        fields,
-        fields.toSorted((a, b) => a[2]! - b[2]!),
-      )
     const oneofs = new Set<number>()
-    for (const field of this.#sorted.get(fields)!) {
+    for (const field of this.#sorted.getOrInsertComputed(record, () => this.#fieldsOf(record))) {
       const [name, , , mode, oneof] = field
       const cell = memberOf(struct, name)
       if (cell === null && mode !== 'required') continue
       if (oneof !== undefined && oneofs.size === oneofs.add(oneof).size) throw new MisfitError('several fields of a oneof have a value')
       inField(name, () => this.#field(field, cell, field[1] === 'timestamp' ? memberOf(struct, `${name} nanos`) : null, depth + 1))
     }
+  }
+
+  /** A field whose declared default is zero has the mode `implicit`, but its readers can tell a zero from none. */
+  #fieldsOf(record: RecordType): LayoutField[] {
+    const { types, defaulted = [] } = this.#layout
+    const index = types.indexOf(record)
+    return record[1]
+      .map((field): LayoutField => {
+        const [name, type, number, mode] = field
+        return mode === 'implicit' && defaulted.includes(`${index} ${name}`) ? [name, type, number!, 'optional'] : field
+      })
+      .toSorted((a, b) => a[2]! - b[2]!)
   }
 
   #field([, type, number, mode]: LayoutField, cell: Cell | null, nanos: Cell | null, depth: number): void {
@@ -106,7 +113,7 @@ export class ProtobufMessages {
     out.count(depth)
     if (isProtoDeclared(type) || (typeof type !== 'string' && type[0] === 'decimal')) return out.put(declaredProtobuf(type, cell))
     if (typeof type !== 'string') {
-      if (type[0] === 'record') this.#message(type[1], cell, depth)
+      if (type[0] === 'record') this.#message(type, cell, depth)
       else out.varint(numberOf(type as EnumType, cell))
       return
     }
