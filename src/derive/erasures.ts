@@ -161,11 +161,12 @@ export class DerivedErasures {
         ? []
         : [`Rows of the current-state table of ${topic.name} that have outlived their records. Erase in ${topic.name} too.`]),
     ]
-    // The erased keys are passed on only if they cover all sources: in a union, the same key may also come from another source.
-    const keys = wanted.sources.size === topic.derivedFrom!.length ? wanted.keys : null
+    // Mirrors and descendants erase by key only if the erasure covers all sources: in a union, the same key may also come from another one.
+    const coversAll = wanted.sources.size === topic.derivedFrom!.length
+    const keys = coversAll ? wanted.keys : null
     const below = ends.map((end, partition) => Math.min(end, later.get(partition) ?? end))
     const more = {
-      earlier: source.earlier && wanted.earlier,
+      earlier: coversAll || wanted.earlier === 'keep' ? source.earlier && wanted.earlier : undefined,
       revived,
       lossStamp: lossStampOf(state, topic),
       named: namedIn(kept),

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { FollowErasures } from '../../src/link/erasures/follow-erasures.ts'
 import { mirrorSet } from '../../src/link/mirror-changes.ts'
 import { readOrder } from '../../storage/erasure/documents.ts'
+import { apiAt, urlOf } from '../admin/support.ts'
 import { eventually } from '../support/broker.ts'
 import { startBayou } from './start-bayou.ts'
 import { ask } from './support.ts'
@@ -81,6 +82,25 @@ test('a deleted key does not return in a mirror that keeps more history', async 
   await eventually('the copy', async () => (await target.rows('people')).length === 4)
   await gapsOf('--where people.offset=7 --earlier erase')
   assert.deepEqual(await target.rows('people'), [6])
+})
+
+test('a mirror of a union keeps the earlier rows of its other source', async t => {
+  const [[sources, source], [targets, target]] = await Promise.all([startBayou(t, 1), startBayou(t, 1)])
+  for (const topic of ['shop', 'store']) await source.create(topic)
+  await source.send('store', { key: 'ann', value: '{"n":1}' })
+  await source.send('shop', { key: 'bob', value: '{"n":2}' })
+  const sql = 'SELECT key, n FROM shop UNION ALL SELECT key, n FROM store'
+  await apiAt(urlOf(sources.brokers[0])).call('POST /derived-topics', { name: 'sales', sql })
+  await eventually('both rows', async () => (await source.read('sales')).length === 2)
+  await source.send('shop', { key: 'ann', value: '{"n":3}' })
+  await eventually('the third row', async () => (await source.read('sales')).length === 3)
+  await target.ok(`link create standby --bootstrap ${source.address} --topics sales --no-forward`)
+  await target.equals(source, 'sales')
+  await source.ok('erase shop --where n=3 --earlier erase --yes')
+
+  const hasRemovedRows = () => targets.brokers[0].journal.state.erasures.values().some(({ step }) => step !== 'rows')
+  await eventually('the erasure here', () => target.ok('link resume standby').then(hasRemovedRows), 200_000)
+  for (const side of [source, target]) assert.deepEqual(await side.rows('sales'), [0, 1])
 })
 
 for (const state of ['copying', 'stopped'])
