@@ -71,6 +71,15 @@ test('only the files that a statement covers are read for value', async () => {
   }
 })
 
+test('a name that only begins like a field does not make SQL read all messages', async () => {
+  const long = () => JSON.stringify({ n: 1, text: randomBytes(300_000).toString('hex') })
+  await create('notes', [long()])
+  await rowsOf(api, 'SELECT count(*) FROM notes').then(() => send('notes', '{"n":2,"text":"short"}'))
+  const { rows, tables } = await api.call('POST /sql', { sql: 'SELECT arg_max(t, n).text FROM notes t WHERE "offset" = 1' })
+  assert.deepEqual(rows, [['short']])
+  assert.ok(tables[0]!.bytes < 200_000, `${tables[0]!.bytes} bytes were read`)
+})
+
 /** Returns the results of the statements that the refusal suggests. */
 async function advised(sql: string, reason: RegExp): Promise<unknown[][][]> {
   const error = await api.call('POST /sql', { sql }).then(

@@ -43,7 +43,9 @@ export async function pathsWithoutColumn(job: Job, view: TopicView, names: reado
   const paths = [...new Map(found.map(path => [folded(path.join('\0')), path])).values()]
   if (paths.length === 0 || hasFieldsBeyondLimit(view)) return paths
   const text = `lower(coalesce(decode("value", 'replace'), ${identifier(templateColumn)}))`
-  const hasName = paths.map(path => `contains(${text}, lower(${literal(`"${path.at(-1)}`)}))`).join(' OR ')
+  // A template may have the name inside a JSON string, where its quotes are escaped.
+  const quoted = paths.flatMap(path => [`"${path.at(-1)}"`, `"${path.at(-1)}\\"`])
+  const hasName = quoted.map(name => `contains(${text}, lower(${literal(name)}))`).join(' OR ')
   const { rows } = await job.select(`SELECT 1 FROM ${view.messages!.records} WHERE ${view.filter} AND (${hasName}) LIMIT 1`, 1)
   return rows.length === 0 ? [] : paths
 }
