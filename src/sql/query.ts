@@ -163,7 +163,7 @@ async function answer(
     }
     const shown = maintained === null ? seen : ofMaintainedRows(seen, maintained)
     if (!isTyped || !shown.hasRecords || (maintained !== null && view.narrow !== undefined)) views.push(shown)
-    else if (maintained === null) views.push({ ...shown, messages: { records: covered, select: async () => ({ select, lacks: [] }) } })
+    else if (maintained === null) views.push({ ...shown, messages: { records: covered } })
     else {
       const messages = messagesOfKeys(job, shown, all)
       // A star takes the messages only if the statement reads the whole topic anyway.

@@ -8,6 +8,7 @@ import { fileColumn, messageColumn, repeatedNames, rowColumn } from '../../src/s
 import { withLastValues as lastValuesIn } from '../../src/sql/child/last-values.ts'
 import { hashesOf, mayRepeat } from '../../src/sql/child/may-repeat.ts'
 import { valuesConfigOf } from '../../src/sql/derive/source-schemas.ts'
+import { addWithoutColumn } from '../../src/sql/fields/added-fields.ts'
 import { withLastValues } from '../../src/sql/fields/repeated-fields.ts'
 import { identifier, literal, typeText } from '../../src/sql/sql-text.ts'
 import { fieldsOf } from '../../src/sql/tables.ts'
@@ -104,7 +105,7 @@ test('only what a message repeats is taken from it, and what another program has
   const stored = { ...nanos, id: 7, the_user: 'first', consent: true, req: { n: 1, region: 'eu' }, items: [{ n: 1 }] }
   const connect = '{"type":"struct","fields":[{"field":"id","type":"int64"}]}'
   const cases: [message: string, changes: object, before?: object][] = [
-    ['{ "id": 1 }', {}],
+    ['{ "id": 1, "note": null }', {}],
     ['{"id":1,"the user":"first","the user":"last"}', { the_user: 'last' }],
     ['{"the user":"first","the user":null}', { the_user: null }],
     ['{"id":1,"req":{"n":1,"n":2,"id":1,"id":2}}', { req: { n: 2, region: 'eu' } }],
@@ -127,7 +128,15 @@ test('only what a message repeats is taken from it, and what another program has
   await job.execute(`CREATE TABLE stored AS ${selects.join(' UNION ALL ')}`)
   const table = { fields, state: { metadata }, files: [{ marks: '', records: cases.length, objectBytes: 1000 }] }
   const view = { topic: 't', name: 't', table, rows: 'stored', filter: 'true', auto, selectFrom: (rows: string) => `FROM ${rows}` }
-  assert.deepEqual((await withLastValues(job, view, { typing })).lacks, [])
+  const messages = { records: 'stored' }
+  const mended = await withLastValues(
+    job,
+    { ...view, columns: fields, messages, uses: [{ paths: [['note']], stars: [], rowNames: [] }] },
+    { typing },
+  )
+  assert.deepEqual(mended.lacks, [])
+  // This defines the view again.
+  assert.deepEqual((await addWithoutColumn(job, { ...mended.view, filter: '"offset" = 0' }, ['note'])).columns, ['note'])
   const { rows } = await job.select(`SELECT ${Object.keys(stored).join()} FROM t ORDER BY "offset"`, 100)
   for (const [at, [message, changes]] of cases.entries()) assert.deepEqual(rows[at], Object.values({ ...stored, ...changes }), message)
 })

@@ -81,7 +81,7 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
 export async function addWithoutColumn(job: Job, view: TopicView, names: readonly string[]): Promise<AddedFields> {
   const paths = await pathsWithoutColumn(job, view, names)
   if (paths.length === 0) return nothing
-  const { select: rows, lacks } = await view.messages!.select()
+  const { select: rows, lacks } = (await view.messages!.select?.()) ?? { select: view.select, lacks: [] }
   const messages = { ...view, select: rows, rows: `(${rows})` }
   const roots = [...new Set(paths.map(([name]) => name!))]
   const kinds = await kindsOf(job, `${messages.rows} WHERE ${view.filter} AND ${HAS_VALUE}`, view, roots)

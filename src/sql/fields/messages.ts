@@ -29,7 +29,7 @@ export function includesValue({ stars, rowNames }: TableUse): boolean {
 }
 
 /** The rows of a current state have no templates, so their messages come from `records`, the rows of the topic. Some of these may be gone. */
-export function messagesOfKeys(job: Job, view: TopicView, records: string): Messages | undefined {
+export function messagesOfKeys(job: Job, view: TopicView, records: string): Required<Messages> | undefined {
   if (!view.columns.some(({ name }) => name === 'offset')) return undefined
   const messages = `(SELECT "partition", "offset", ${messageColumn} FROM ${records}) USING ("partition", "offset")`
   return {

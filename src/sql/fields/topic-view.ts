@@ -29,8 +29,8 @@ export interface Formats {
 export interface Messages {
   /** A SQL relation with the rows of the topic's table that the view's rows come from. */
   readonly records: string
-  /** Returns the SELECT of the view in which `value` is the message. */
-  select(): Promise<{ readonly select: string; readonly lacks: readonly string[] }>
+  /** Returns the SELECT of the view in which `value` is the message. Absent if the view's own SELECT always is. */
+  select?(): Promise<{ readonly select: string; readonly lacks: readonly string[] }>
 }
 
 export interface TopicView extends Formats {
