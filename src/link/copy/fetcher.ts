@@ -209,8 +209,11 @@ export class Fetcher {
     partition.lastTimestamp ??= partition.searched?.last?.timestamp ?? null
     const overtaken = overtakenReason(partition, fetched, env.clock.now())
     if (overtaken !== null) return this.#owner.stop(partition, 'overtaken', overtaken)
-    // These batches come again with the next fetch, so other partitions need not wait for the journal.
-    if (hasNewEpoch(this.#context, partition, fetched)) return this.#owner.storeEpochs()
+    if (hasNewEpoch(this.#context, partition, fetched)) {
+      this.#owner.storeEpochs()
+      // These batches are fetched again after a pause, so other partitions need not wait for the journal.
+      return this.#owner.failed(partition, null)
+    }
     const marking = noteTransactions(this.#context, partition, fetched)
     if (marking !== null) await marking
     const hasRoom =
