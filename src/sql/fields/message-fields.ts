@@ -140,7 +140,10 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
       return await run()
     }
   }
-  await add([...inspection.unsureNames, ...parsable.flatMap(({ uses }) => uses.flatMap(({ rowNames }) => rowNames))], unfiltered)
+  // In other tables only empty fields lack a column, which is not worth a search beyond the rows of the statement.
+  const unknown = parsable.filter(view => storesBytes(view) || hasFieldsBeyondLimit(view))
+  const rowNames = unknown.flatMap(({ uses }) => uses.flatMap(use => use.rowNames))
+  await add([...inspection.unsureNames, ...rowNames], view => (unknown.includes(view) ? unfiltered(view) : view))
   const result = await run()
   let mayPass = false
   for (const view of views) {
