@@ -19,7 +19,7 @@ const start = () => startTestBroker({ store: join(folder, 'store'), args: ['--ta
 let broker = await start()
 const topic = 'clicks'
 const api = () => httpClient({ url: broker.http })
-await api().call('POST /topics', { name: topic, partitions: 1 })
+await api().call('POST /topics', { name: topic, configs: { 'bayou.value.format': 'bytes' } })
 
 let expected: readonly Row[] = []
 let sent = 0
