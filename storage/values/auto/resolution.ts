@@ -249,7 +249,7 @@ class Resolver {
     if ((kinds[0] === 'map') !== (kinds[1] === 'map')) return [name, this.#copy(from, this.#writer), number!, mode!]
     // The bytes of a default are those of the reader's type.
     const item =
-      hasDefault(readMode) && !this.#isWriterNewer && kinds[0] !== kinds[1]
+      hasDefault(readMode) && !this.#isWriterNewer && !readsDefaultAlike(kinds[0], kinds[1], readMode)
         ? this.#copy(toItem, this.#reader)
         : (this.#enumWithDefault(fromItem, toItem, readMode) ?? this.#type(fromItem, toItem))
     if (to !== toItem) return [name, ['array', item], number!, from === fromItem && mode !== 'group' ? 'optional' : mode!]
@@ -265,9 +265,7 @@ class Resolver {
   #enumWithDefault(written: LayoutType, read: LayoutType, readMode: FieldMode | undefined): LayoutType | null {
     const [from, to, bytes] = [resolved(written, this.#writer), resolved(read, this.#reader), absentValueOf(readMode)]
     if (this.#isWriterNewer || bytes === null || typeof from === 'string' || from[0] !== 'enum' || to[0] !== 'enum') return null
-    const input = new WireInput()
-    input.open(bytes, 0, bytes.length)
-    const number = input.varint()
+    const number = inputOf(bytes).varint()
     if (from[2]!.includes(number)) return null
     const extended: EnumType = ['enum', [...from[1], String(number)], [...from[2]!, number]]
     return this.#indexOf(`${written as number} ${read as number} ${number}`, () => this.#enum(extended, to as EnumType, read as number))
@@ -324,6 +322,23 @@ function readsProtobufAs(from: InlineType, to: InlineType): boolean {
   const isLeaf = (type: InlineType): boolean => !['record', 'map'].includes(kindOf(type))
   if (kindOf(from) === 'map' || kindOf(to) === 'map') return false
   return !isLeaf(from) || !isLeaf(to) || leafTypeOf(from as LeafKind) !== leafTypeOf(to as LeafKind)
+}
+
+/** Whether the bytes of the reader's default have the same value in the writer's type. */
+function readsDefaultAlike(from: string, to: string, mode: FieldMode): boolean {
+  const kinds = `${from} ${to}`
+  if (from === to || /^(int64 u?int32|sint64 sint32)$/.test(kinds)) return true
+  // Signed and unsigned types agree below 2^31.
+  if (/^s?fixed32 s?fixed32$/.test(kinds)) return inputOf(absentValueOf(mode)!).word() >= 0
+  if (!/^u?int32 (u?int32|int64)$/.test(kinds)) return false
+  const input = inputOf(absentValueOf(mode)!)
+  return input.varint() >= 0 && input.high === 0
+}
+
+function inputOf(bytes: Uint8Array): WireInput {
+  const input = new WireInput()
+  input.open(bytes, 0, bytes.length)
+  return input
 }
 
 function isMessage(kind: string): boolean {

@@ -84,6 +84,25 @@ describe('Protobuf columns', () => {
     }
   })
 
+  it('keep their numbers if a later version has a default and another integer type', () => {
+    for (const [from, to, fallback, message, value] of [
+      ['int64', 'int32', '-1', '088580808010', '4294967301'],
+      ['int64', 'uint32', '4294967295', '088580808010', '4294967301'],
+      ['sint64', 'sint32', '-1', '088a80808020', '4294967301'],
+      ['uint32', 'int32', '7', '08ffffffff0f', '4294967295'],
+      ['int32', 'uint32', '7', '08ffffffffffffffffff01', '-1'],
+      ['fixed32', 'sfixed32', '7', '0dffffffff', '4294967295'],
+      // The writer's type cannot hold these defaults.
+      ['int32', 'int64', '4294967301', '0801', '1'],
+      ['uint32', 'int32', '-1', '0801', '1'],
+      ['sfixed32', 'fixed32', '4294967295', '0d01000000', '1'],
+    ]) {
+      const reader = proto2(`message M { optional ${to} n = 1 [default = ${fallback}]; }`)
+      const read = readerOf(resolve(proto2(`message M { optional ${from} n = 1; }`), reader))
+      assert.deepEqual([...read(''), ...read(message!)], [null, { n: fallback }, null, { n: value }], `${from} as ${to}`)
+    }
+  })
+
   it('keep their bytes if the default of a field that they lack is too long for a template', () => {
     const read = readerOf(proto2(`message M { optional string s = 1 [default = "${'x'.repeat(40_000)}"]; optional int32 n = 2; }`))
     assert.equal(read('1001')[0], 'columns')
