@@ -80,6 +80,22 @@ test('a name that only begins like a field does not make SQL read all messages',
   assert.ok(tables[0]!.bytes < 200_000, `${tables[0]!.bytes} bytes were read`)
 })
 
+test('a field that was always null keeps its name in the rows that lack it', async () => {
+  await create('coupons', ['{"code":"a"}'])
+  await create('carts', ['{"n":0,"user":null,"code":null}', '{"n":1}'])
+  await expect('SELECT user FROM carts WHERE "offset" = 1', [null])
+  await expect('SELECT count(*) FROM coupons WHERE code IN (SELECT code FROM carts WHERE "offset" = 1)', [0])
+})
+
+test('a name of a subquery does not make SQL search the rows that the outer query leaves out', async () => {
+  await create('wanted', ['{"number":2}'], { 'bayou.value.format': 'bytes' })
+  await create('blobs', [randomBytes(300_000), '{"n":1}'])
+  await rowsOf(api, 'SELECT count(*) FROM blobs').then(() => send('blobs', '{"n":2}'))
+  const sql = 'SELECT n FROM blobs WHERE "offset" = 2 AND n IN (SELECT number FROM wanted)'
+  const { rows, tables } = await api.call('POST /sql', { sql })
+  assert.deepEqual([rows, tables.find(({ name }) => name === 'blobs')!.files], [[[2]], 1])
+})
+
 /** Returns the results of the statements that the refusal suggests. */
 async function advised(sql: string, reason: RegExp): Promise<unknown[][][]> {
   const error = await api.call('POST /sql', { sql }).then(
@@ -150,6 +166,13 @@ test('a field of several columns is refused if it is taken from a whole row', as
   const step = 'SELECT p.* FROM packed p, r WHERE p.id = r.id - 1 AND r.n IS NOT NULL'
   await advised(`WITH RECURSIVE r AS (FROM packed WHERE id = 2 UNION ALL ${step}) SELECT count(*) FROM r`, /"n_string"/)
   assert.equal((await rowsOf(api, 'SELECT p.*, r.n FROM packed p JOIN range(3) r(n) ON r.n = p.id')).length, 2)
+})
+
+test('a field of several columns is refused if it is taken by its position', async () => {
+  await mixed('placed', [{ box: { n: 1 }, lid: { m: 1 } }], [{ box: { n: 'n/a' }, lid: { m: 2 } }])
+  await advised('SELECT count(struct_extract_at(box, 1)) FROM placed', /"n_string"/)
+  await expect('SELECT sum(struct_extract_at(lid, 1)) FROM placed', [3])
+  await expect('SELECT count(struct_extract_at(box, 1)), count(box.n_string) FROM placed', [1, 1])
 })
 
 test('the other spelling of a field is refused if it is taken from a whole row or a struct', async () => {

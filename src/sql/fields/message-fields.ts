@@ -39,7 +39,7 @@ import { textOrderWarnings } from './text-order.ts'
 import { cureOf, joinedFindings, listText, rowsText, schemaKeysIn } from './topic-view.ts'
 import type { FieldServices, Findings, TopicView } from './topic-view.ts'
 import { asBytesLacks } from './values-as-bytes.ts'
-import { pathIn, wholeFieldsOf, withWholeFields } from './whole-fields.ts'
+import { isMain, pathIn, wholeFieldsOf, withWholeFields } from './whole-fields.ts'
 import type { WholeField } from './whole-fields.ts'
 
 export interface FieldParts {
@@ -140,10 +140,11 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
       return await run()
     }
   }
-  // In other tables only empty fields lack a column, which is not worth a search beyond the rows of the statement.
+  // In other tables only empty fields lack a column. They are worth a search of all rows only if their name has another meaning.
   const unknown = parsable.filter(view => storesBytes(view) || hasFieldsBeyondLimit(view))
   const rowNames = unknown.flatMap(({ uses }) => uses.flatMap(use => use.rowNames))
-  await add([...inspection.unsureNames, ...rowNames], view => (unknown.includes(view) ? unfiltered(view) : view))
+  const isSearched = (view: TopicView): boolean => unknown.includes(view) || hasMistakableName(view, parts)
+  await add([...inspection.unsureNames, ...rowNames], view => (isSearched(view) ? unfiltered(view) : view))
   const result = await run()
   let mayPass = false
   for (const view of views) {
@@ -158,6 +159,14 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   const { lacks, warnings, choices } = joinedFindings(...found)
   if (choices.length > 0) for (const view of views) await show(view, [])
   return { result, lacks, warnings, mayPass, suggestions: await suggestionsFor(job, sql, choices) }
+}
+
+/** Whether the statement asks the view for a name without a column, which DuckDB would take for `user` or for a column of another topic. */
+function hasMistakableName(view: TopicView, { views, inspection }: FieldParts): boolean {
+  const namesOf = ({ columns }: TopicView): string[] => columns.map(({ name }) => folded(name))
+  const elsewhere = new Set(['user', ...views.flatMap(namesOf)]).difference(new Set(namesOf(view)))
+  const mistakable = elsewhere.intersection(new Set(inspection.unsureNames.map(folded)))
+  return view.uses.some(({ paths }) => paths.some(([name]) => mistakable.has(folded(name!))))
 }
 
 /** A path that leaves the columns of a struct counts as a use of all of them, unless it is read from the JSON. */
@@ -216,10 +225,10 @@ function writtenIn(sql: string, { uses }: TopicView, named: readonly NamedColumn
   const texts = /->|json/i.test(sql) ? sql : sql.replaceAll(/'[^']*'(?!\s*\])/g, ' ')
   const words = new Set(folded(texts).split(/[^\p{L}\p{N}_]+/u))
   const isTraced = uses.some(({ paths }) => paths.length > 0) && uses.every(use => !use.isUntraced && use.rowNames.length === 0)
+  // A position may stand for any field.
+  const mayBeTaken = (one: Column): boolean => words.has(folded(one.names.at(-1)!)) || (words.has('struct_extract_at') && isMain(one))
   const written = named.flatMap(({ column, spelled }) =>
-    spelled === null && isTraced
-      ? []
-      : withDescendants(column).filter(one => (one === column && spelled !== null) || words.has(folded(one.names.at(-1)!))),
+    spelled === null && isTraced ? [] : withDescendants(column).filter(one => (one === column && spelled !== null) || mayBeTaken(one)),
   )
   return [...new Set(written)]
 }
