@@ -24,7 +24,7 @@ export function addLoadOptions(command: Command): Command {
     withChoices(
       new Option(
         '--values <format>',
-        'kind of message values: bytes for no typed columns, json for flat JSON events, or nested for JSON events with arrays (default: bytes)',
+        'kind of message values: bytes for no typed columns, json for flat JSON events, or nested for JSON events with arrays (default: json)',
       ),
       Object.keys(cpuSecondsPerGB.tables),
     ),
@@ -38,7 +38,7 @@ export function hasLoad(options: LoadOptions): boolean {
   return (options.in ?? options.out ?? options.tables ?? options.values ?? options.retentionHours) !== undefined
 }
 
-export function loadOf({ in: rate = 0, out = rate, tables = 1, values = 'bytes', retentionHours = 24 }: LoadOptions): Load {
+export function loadOf({ in: rate = 0, out = rate, tables = 1, values = 'json', retentionHours = 24 }: LoadOptions): Load {
   if (rate === 0) throw usageError('sizing a cluster requires --in with a rate above 0, such as --in 100MB/s')
   return { inBytesPerSecond: rate, outBytesPerSecond: out, tables, values, retentionHours }
 }

@@ -15,10 +15,10 @@ import { bayou } from '../cli/support.ts'
 import { fc } from '../support/fast-check.ts'
 
 const cost = (line: string) => bayou({}, `cost ${line}`)
-const sized = async (line: string) => JSON.parse((await cost(`${line} --json`)).out)
+const sized = async (line: string, values = 'bytes') => JSON.parse((await cost(`${line} --values ${values} --json`)).out)
 
-test('a load gets brokers, a bill, its first limit and the assumptions', async () => {
-  const { code, out } = await cost('--in 200MB/s --out 600MB/s --tables 2 --values json')
+test('a load gets brokers, a bill, its first limit and the assumptions, with typed columns as in a new topic', async () => {
+  const { code, out } = await cost('--in 200MB/s --out 600MB/s --tables 2')
   assert.equal(code, 0)
   assert.match(out, /It needs 8 brokers, with 16 cores and 8 GiB of memory in all, and 4 shards/)
   assert.match(out, /^First limit, at [\d.]+ GB\/s in: [^]*^total +\d+\.[^]*assumes:[^]*lacks:/m)
@@ -26,7 +26,7 @@ test('a load gets brokers, a bill, its first limit and the assumptions', async (
 })
 
 test('nested JSON needs more brokers than flat JSON', async () => {
-  const brokersOf = async (values: string) => (await sized(`--in 1GB/s --out 0 --values ${values}`)).brokers
+  const brokersOf = async (values: string) => (await sized('--in 1GB/s --out 0', values)).brokers
   assert.deepEqual([await brokersOf('json'), await brokersOf('nested')], [33, 40])
   assert.match((await cost('--in 1MB/s --values nested')).out, /^- nested JSON events /m)
 })
