@@ -87,6 +87,26 @@ test('a field that was always null keeps its name in the rows that lack it', asy
   await expect('SELECT count(*) FROM coupons WHERE code IN (SELECT code FROM carts WHERE "offset" = 1)', [0])
 })
 
+test('an always-null field keeps its name whatever the other rows have', async () => {
+  const { id } = await registry.register('visits-value', record('Visit', { name: 'n', type: 'long' }))
+  await create('visits', ['{"n":0,"user":null}', withId(id, avro(7))])
+  await expect('SELECT user FROM visits WHERE "offset" = 0', [null])
+})
+
+test('a field named user keeps its name beside another field without a column', async () => {
+  for (const format of ['auto', 'bytes']) {
+    await create(`calls_${format}`, ['{"n":0,"user":null}', '{"n":1,"note":null}'], { 'bayou.value.format': format })
+    await expect(`SELECT user, note FROM calls_${format} WHERE "offset" = 1`, [null, null])
+  }
+})
+
+test('an always-null field with a reserved name has its prefix', async () => {
+  await create('timed', ['{"timestamp":5}'])
+  await create('untimed', ['{"n":0,"timestamp":null}', '{"n":1}'])
+  await expect('SELECT count(*) FROM timed WHERE value_timestamp IN (SELECT value_timestamp FROM untimed)', [0])
+  await expect('SELECT value_timestamp FROM untimed', [null], [null])
+})
+
 test('a name of a subquery does not make SQL search the rows that the outer query leaves out', async () => {
   await create('wanted', ['{"number":2}'], { 'bayou.value.format': 'bytes' })
   await create('blobs', [randomBytes(300_000), '{"n":1}'])

@@ -3,6 +3,7 @@ import { marksIn } from '../../../storage/delta/typing.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { parsedLack } from '../../../storage/values/lack-marks.ts'
 import { declaredColumnsMax } from '../../../storage/values/schema-growth.ts'
+import { fieldName } from '../../../storage/values/value-fields.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
 import { isOwnName, leavesOf, messageColumns, pathText, valueAt } from './columns.ts'
@@ -43,8 +44,9 @@ export async function pathsWithoutColumn(job: Job, view: TopicView, names: reado
   const paths = [...new Map(found.map(path => [folded(path.join('\0')), path])).values()]
   if (paths.length === 0 || hasFieldsBeyondLimit(view)) return paths
   const text = `lower(coalesce(decode("value", 'replace'), ${identifier(templateColumn)}))`
+  const keys = new Set(paths.flatMap(path => (path.length === 1 ? [path[0]!, fieldName(path[0]!)] : path.at(-1)!)))
   // A template may have the name inside a JSON string, where its quotes are escaped.
-  const quoted = paths.flatMap(path => [`"${path.at(-1)}"`, `"${path.at(-1)}\\"`])
+  const quoted = [...keys].flatMap(key => [`"${key}"`, `"${key}\\"`])
   const hasName = quoted.map(name => `contains(${text}, lower(${literal(name)}))`).join(' OR ')
   const { rows } = await job.select(`SELECT 1 FROM ${view.messages!.records} WHERE ${view.filter} AND (${hasName}) LIMIT 1`, 1)
   return rows.length === 0 ? [] : paths

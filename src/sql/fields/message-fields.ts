@@ -97,13 +97,19 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   await showWhole(false)
   let hasTexts = false
   const parsable = views.filter(view => storesBytes(view) || (view.messages !== undefined && view.values?.format === 'auto'))
+  const unfiltered = (view: TopicView): TopicView => ({ ...view, filter: 'true' })
   const add = async (names: readonly string[], to: (view: TopicView) => TopicView = view => view): Promise<void> => {
+    const find = (view: TopicView) => (storesBytes(view) ? addFields(job, view, names, services) : addWithoutColumn(job, view, names))
     for (const view of parsable) {
-      added.set(view, await (storesBytes(view) ? addFields(job, to(view), names, services) : addWithoutColumn(job, to(view), names)))
+      const covered = await find(to(view))
+      // A name that only other rows have must not get another meaning.
+      const needed = new Set([...(added.get(view)?.columns ?? []), ...(storesBytes(view) ? [] : mistakableNames(view, parts))].map(folded))
+      const isEnough = to(view).filter === 'true' || needed.isSubsetOf(new Set(covered.columns.map(folded)))
+      const wider = isEnough ? covered : await find(unfiltered(view))
+      added.set(view, wider.columns.length > 0 ? wider : covered)
       await show(view, whole.get(view)!)
     }
   }
-  const unfiltered = (view: TopicView): TopicView => ({ ...view, filter: 'true' })
   const remedies = [
     ...(parsable.length > 0 ? [() => add(inspection.columnNames)] : []),
     // The rows that pass the statement's filter may all lack a field, so the second attempt looks for it in all rows.
@@ -143,8 +149,7 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   // In other tables only empty fields lack a column. They are worth a search of all rows only if their name has another meaning.
   const unknown = parsable.filter(view => storesBytes(view) || hasFieldsBeyondLimit(view))
   const rowNames = unknown.flatMap(({ uses }) => uses.flatMap(use => use.rowNames))
-  const isSearched = (view: TopicView): boolean => unknown.includes(view) || hasMistakableName(view, parts)
-  await add([...inspection.unsureNames, ...rowNames], view => (isSearched(view) ? unfiltered(view) : view))
+  await add([...inspection.unsureNames, ...rowNames], view => (unknown.includes(view) ? unfiltered(view) : view))
   const result = await run()
   let mayPass = false
   for (const view of views) {
@@ -161,12 +166,12 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   return { result, lacks, warnings, mayPass, suggestions: await suggestionsFor(job, sql, choices) }
 }
 
-/** Whether the statement asks the view for a name without a column, which DuckDB would take for `user` or for a column of another topic. */
-function hasMistakableName(view: TopicView, { views, inspection }: FieldParts): boolean {
+/** Returns the names without a column that the statement asks the view for, and that DuckDB would take for `user` or for a column of another topic. */
+function mistakableNames(view: TopicView, { views, inspection }: FieldParts): string[] {
   const namesOf = ({ columns }: TopicView): string[] => columns.map(({ name }) => folded(name))
   const elsewhere = new Set(['user', ...views.flatMap(namesOf)]).difference(new Set(namesOf(view)))
   const mistakable = elsewhere.intersection(new Set(inspection.unsureNames.map(folded)))
-  return view.uses.some(({ paths }) => paths.some(([name]) => mistakable.has(folded(name!))))
+  return view.uses.flatMap(({ paths }) => paths.map(([name]) => name!)).filter(name => mistakable.has(folded(name)))
 }
 
 /** A path that leaves the columns of a struct counts as a use of all of them, unless it is read from the JSON. */
