@@ -10,6 +10,16 @@ export function folded(name: string): string {
   return name.replace(/[A-Z]+/g, letters => letters.toLowerCase())
 }
 
+/** Without a column of that name, DuckDB reads these as functions that describe its session. */
+export const SESSION_NAMES: readonly string[] = [
+  'user',
+  'current_user',
+  'session_user',
+  'current_role',
+  'current_catalog',
+  'current_schema',
+]
+
 export function literal(text: string | null): string {
   if (text === null) return 'NULL'
   const quoted = `'${text.replaceAll("'", "''")}'`

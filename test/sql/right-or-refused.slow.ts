@@ -100,6 +100,17 @@ test('a field named user keeps its name beside another field without a column', 
   }
 })
 
+test('a field keeps its name if DuckDB has a function of that name for its session', async () => {
+  const names = ['current_user', 'session_user', 'current_role', 'current_catalog', 'current_schema']
+  const messageOf = (value: string | null) => JSON.stringify({ n: 0, ...Object.fromEntries(names.map(name => [name, value])) })
+  await create('logins', [messageOf('ann')], { 'bayou.value.format': 'bytes' })
+  await create('logouts', [messageOf(null), '{"n":1}'])
+  for (const name of names) {
+    await expect(`SELECT ${name} FROM logins`, ['ann'])
+    await expect(`SELECT ${name} FROM logouts WHERE "offset" = 1`, [null])
+  }
+})
+
 test('an always-null field with a reserved name has its prefix', async () => {
   await create('timed', ['{"timestamp":5}'])
   await create('untimed', ['{"n":0,"timestamp":null}', '{"n":1}'])
@@ -191,7 +202,8 @@ test('a field of several columns is refused if it is taken from a whole row', as
 test('a field of several columns is refused if it is taken by its position', async () => {
   await mixed('placed', [{ box: { n: 1 }, lid: { m: 1 } }], [{ box: { n: 'n/a' }, lid: { m: 2 } }])
   await advised('SELECT count(struct_extract_at(box, 1)) FROM placed', /"n_string"/)
-  await expect('SELECT sum(struct_extract_at(lid, 1)) FROM placed', [3])
+  await advised('SELECT count(struct_values(box)[1]) FROM placed', /"n_string"/)
+  await expect('SELECT sum(struct_extract_at(lid, 1)), sum(struct_values(lid)[1]) FROM placed', [3, 3])
   await expect('SELECT count(struct_extract_at(box, 1)), count(box.n_string) FROM placed', [1, 1])
 })
 

@@ -6,7 +6,7 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import { printedMessage } from '../calls.ts'
 import type { Inspection, TableReference } from '../calls.ts'
 import { SqlError } from '../errors.ts'
-import { folded } from '../sql-text.ts'
+import { folded, SESSION_NAMES } from '../sql-text.ts'
 import { asSelect } from './as-select.ts'
 import type { PlanNode } from './derive/bound-plan.ts'
 import { nodesOf } from './derive/tree.ts'
@@ -144,7 +144,7 @@ function columnNamesOf(statement: Node): Pick<Inspection, 'columnNames' | 'unsur
   const visit = (node: Node, isInSubquery: boolean): void => {
     const { column_names: parts = [], using_columns: joined = [], alias } = node
     for (const name of [...parts, ...joined]) all.add(name)
-    if (parts.length === 1 && (isInSubquery || folded(parts[0]!) === 'user')) unsure.add(parts[0]!)
+    if (parts.length === 1 && (isInSubquery || SESSION_NAMES.includes(folded(parts[0]!)))) unsure.add(parts[0]!)
     if (typeof alias === 'string') aliases.add(folded(alias))
     for (const [name, child] of Object.entries(node))
       if (typeof child === 'object' && child !== null) visit(child as Node, isInSubquery || name === 'subquery')

@@ -11,7 +11,7 @@ import type { Inspection, Selected } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
-import { folded, identifier } from '../sql-text.ts'
+import { folded, identifier, SESSION_NAMES } from '../sql-text.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
 import { addFields, addWithoutColumn, hiddenColumns, selectEarly } from './added-fields.ts'
 import type { AddedFields } from './added-fields.ts'
@@ -166,10 +166,10 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   return { result, lacks, warnings, mayPass, suggestions: await suggestionsFor(job, sql, choices) }
 }
 
-/** Returns the names without a column that the statement asks the view for, and that DuckDB would take for `user` or for a column of another topic. */
+/** Returns the names without a column that the statement asks the view for, and that DuckDB would take for a function or another topic's column. */
 function mistakableNames(view: TopicView, { views, inspection }: FieldParts): string[] {
   const namesOf = ({ columns }: TopicView): string[] => columns.map(({ name }) => folded(name))
-  const elsewhere = new Set(['user', ...views.flatMap(namesOf)]).difference(new Set(namesOf(view)))
+  const elsewhere = new Set([...SESSION_NAMES, ...views.flatMap(namesOf)]).difference(new Set(namesOf(view)))
   const mistakable = elsewhere.intersection(new Set(inspection.unsureNames.map(folded)))
   return view.uses.flatMap(({ paths }) => paths.map(([name]) => name!)).filter(name => mistakable.has(folded(name)))
 }
@@ -231,7 +231,8 @@ function writtenIn(sql: string, { uses }: TopicView, named: readonly NamedColumn
   const words = new Set(folded(texts).split(/[^\p{L}\p{N}_]+/u))
   const isTraced = uses.some(({ paths }) => paths.length > 0) && uses.every(use => !use.isUntraced && use.rowNames.length === 0)
   // A position may stand for any field.
-  const mayBeTaken = (one: Column): boolean => words.has(folded(one.names.at(-1)!)) || (words.has('struct_extract_at') && isMain(one))
+  const hasPositions = words.has('struct_extract_at') || words.has('struct_values')
+  const mayBeTaken = (one: Column): boolean => words.has(folded(one.names.at(-1)!)) || (hasPositions && isMain(one))
   const written = named.flatMap(({ column, spelled }) =>
     spelled === null && isTraced ? [] : withDescendants(column).filter(one => (one === column && spelled !== null) || mayBeTaken(one)),
   )
