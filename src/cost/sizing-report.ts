@@ -29,7 +29,7 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
     'CPU time as measured for one broker on MinIO, with large batches, growing linearly',
     load.values === 'bytes'
       ? 'values that stay bytes (--values)'
-      : `${load.values === 'json' ? 'flat' : 'nested'} JSON events (--values) with the format auto, and their merges; wide JSON can need five times the CPU`,
+      : `${load.values === 'json' ? 'flat' : 'nested'} JSON events (--values) with the format auto, and their merges; wide JSON can need several times the CPU`,
     `an even load on tables and shards, and threads at up to ${percent(TARGET_UTILIZATION)} while shards can be added`,
     'the profile balanced, cache.bytes of 256 MiB, producers that never pause, and consumers that read from memory',
     `tables that keep ${counted(load.retentionHours, 'hour')} (--retention-hours), at ${percent(PARQUET_RATIO)} of the produced size, and files for streams that pause`,

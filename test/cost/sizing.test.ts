@@ -22,7 +22,7 @@ test('a load gets brokers, a bill, its first limit and the assumptions, with typ
   assert.equal(code, 0)
   assert.match(out, /It needs 8 brokers, with 16 cores and 8 GiB of memory in all, and 4 shards/)
   assert.match(out, /^First limit, at [\d.]+ GB\/s in: [^]*^total +\d+\.[^]*assumes:[^]*lacks:/m)
-  assert.match(out, /^- flat JSON events .* five times the CPU$/m)
+  assert.match(out, /^- flat JSON events .* several times the CPU$/m)
 })
 
 test('nested JSON needs more brokers than flat JSON', async () => {
