@@ -111,6 +111,19 @@ test('a field keeps its name if DuckDB has a function of that name for its sessi
   }
 })
 
+test('a name of a subquery or of the session does not give a field the type of other rows', async () => {
+  const messages = ['{"n":1,"amount":"n/a","code":"a"}', '{"n":1,"amount":9}', '{"n":1,"amount":10}']
+  await create('vouchers', ['{"code":1}'])
+  await create('fees', messages, { 'bayou.value.format': 'bytes' })
+  await create('tolls', messages, { 'bayou.value.columns.max': '1' })
+  await expect('SELECT max(amount), current_schema FROM tolls WHERE "offset" > 0', [10, 'main'])
+  await expect('SELECT max(amount), (SELECT max(code) FROM vouchers) FROM fees WHERE "offset" > 0', [10, 1])
+  await create('stamps', ['{"code":1}'], { 'bayou.value.format': 'bytes' })
+  for (const inner of ['vouchers', 'stamps', '(FROM vouchers)', '(VALUES (1)) v(code)'])
+    await expect(`SELECT sum(amount) FROM fees WHERE "offset" > 0 AND n IN (SELECT code FROM ${inner})`, [19])
+  await expect('SELECT count(*) FROM vouchers WHERE EXISTS (FROM fees f WHERE f."offset" > 0 AND f.amount > 0 AND code IS NOT NULL)', [0])
+})
+
 test('an always-null field with a reserved name has its prefix', async () => {
   await create('timed', ['{"timestamp":5}'])
   await create('untimed', ['{"n":0,"timestamp":null}', '{"n":1}'])

@@ -128,7 +128,7 @@ class Walk {
     const { from_table: _, cte_map: __, select_list: ___, modifiers: ____, ...clauses } = node
     const source = child(node, 'from_table')
     const from = this.#from(source, outer)
-    const scope = { ...joined([behindTables(outer, source), from]), ctes: outer.ctes }
+    const scope = { ...joined([behindTables(behind(outer, [], []), source), from]), ctes: outer.ctes }
     if (source['type'] === 'BASE_TABLE' && !isCte(source, outer) && !('column_name_alias' in source)) {
       const { use, alias } = from.tables[0]!
       const conjuncts = conjunctsOf(child(node, 'where_clause'))

@@ -102,8 +102,9 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
     const find = (view: TopicView) => (storesBytes(view) ? addFields(job, view, names, services) : addWithoutColumn(job, view, names))
     for (const view of parsable) {
       const covered = await find(to(view))
-      // A name that only other rows have must not get another meaning.
-      const needed = new Set([...(added.get(view)?.columns ?? []), ...(storesBytes(view) ? [] : mistakableNames(view, parts))].map(folded))
+      // A name that only other rows have must not get another meaning. Nothing else widens the search, as those rows may have other types.
+      const earlier = added.get(view)?.columns.filter(name => isAskedFor(view, name))
+      const needed = new Set((earlier ?? mistakableNames(view, parts)).map(folded))
       const isEnough = to(view).filter === 'true' || needed.isSubsetOf(new Set(covered.columns.map(folded)))
       const wider = isEnough ? covered : await find(unfiltered(view))
       added.set(view, wider.columns.length > 0 ? wider : covered)
@@ -164,6 +165,14 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   const { lacks, warnings, choices } = joinedFindings(...found)
   if (choices.length > 0) for (const view of views) await show(view, [])
   return { result, lacks, warnings, mayPass, suggestions: await suggestionsFor(job, sql, choices) }
+}
+
+/** A name that only inner queries have does not count, since their own tables come first. */
+function isAskedFor({ uses }: TopicView, name: string): boolean {
+  return uses.some(({ paths, mentions, rowNames }) => {
+    const own = mentions.length === 0 ? paths : mentions.filter(({ innerTables }) => innerTables === undefined).map(({ path }) => path)
+    return [...own.map(([root]) => root!), ...rowNames].map(folded).includes(folded(name))
+  })
 }
 
 /** Returns the names without a column that the statement asks the view for, and that DuckDB would take for a function or another topic's column. */
