@@ -124,6 +124,11 @@ test('a name of a subquery or of the session does not give a field the type of o
   await expect('SELECT count(*) FROM vouchers WHERE EXISTS (FROM fees f WHERE f."offset" > 0 AND f.amount > 0 AND code IS NOT NULL)', [0])
 })
 
+test('a field named user keeps its name in a lambda', async () => {
+  await create('tips', ['{"n":1,"user":"ann"}', '{"n":1,"amount":9}'], { 'bayou.value.columns.max': '1' })
+  await expect('SELECT amount, list_transform([1], lambda x: user) FROM tips WHERE "offset" = 1', [9, [null]])
+})
+
 test('an always-null field with a reserved name has its prefix', async () => {
   await create('timed', ['{"timestamp":5}'])
   await create('untimed', ['{"n":0,"timestamp":null}', '{"n":1}'])
