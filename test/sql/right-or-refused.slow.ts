@@ -124,6 +124,25 @@ test('a name of a subquery or of the session does not give a field the type of o
   await expect('SELECT count(*) FROM vouchers WHERE EXISTS (FROM fees f WHERE f."offset" > 0 AND f.amount > 0 AND code IS NOT NULL)', [0])
 })
 
+test('a field that only other rows have keeps its name, and changes no type', async () => {
+  const messages = ['{"n":1,"amount":"n/a","code":"a","user":"ann","box":{"v":"n/a","w":1}}']
+  for (const amount of [9, 10]) messages.push(JSON.stringify({ n: 1, amount, box: { v: amount } }))
+  await create('tickets', ['{"k":1,"code":"a"}'], { 'bayou.value.format': 'bytes' })
+  await create('gates', ['{"x":1}'])
+  await create('fares', messages, { 'bayou.value.format': 'bytes' })
+  await create('rides', messages, { 'bayou.value.columns.max': '1' })
+  for (const topic of ['fares', 'rides']) {
+    const rows = `FROM ${topic} WHERE "offset" > 0`
+    await expect(`SELECT max(amount), max(user) ${rows}`, [10, null])
+    await expect(`SELECT sum(amount), max(code) ${rows}`, [19, null])
+    await expect(`SELECT max(box.v), max(box.w) ${rows}`, [10, null])
+    await expect(
+      `SELECT count(*) FROM tickets WHERE k = 1 AND EXISTS (${rows} AND amount > 0 AND EXISTS (FROM gates WHERE code = 'a'))`,
+      [0],
+    )
+  }
+})
+
 test('a field named user keeps its name in a lambda', async () => {
   await create('tips', ['{"n":1,"user":"ann"}', '{"n":1,"amount":9}'], { 'bayou.value.columns.max': '1' })
   await expect('SELECT amount, list_transform([1], lambda x: user) FROM tips WHERE "offset" = 1', [9, [null]])

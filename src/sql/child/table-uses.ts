@@ -128,7 +128,7 @@ class Walk {
     const { from_table: _, cte_map: __, select_list: ___, modifiers: ____, ...clauses } = node
     const source = child(node, 'from_table')
     const from = this.#from(source, outer)
-    const scope = { ...joined([behindTables(behind(outer, []), source), from]), ctes: outer.ctes }
+    const scope = { ...joined([behindTables(outer, source), from]), ctes: outer.ctes }
     if (source['type'] === 'BASE_TABLE' && !isCte(source, outer) && !('column_name_alias' in source)) {
       const { use, alias } = from.tables[0]!
       const conjuncts = conjunctsOf(child(node, 'where_clause'))
@@ -232,7 +232,7 @@ class Walk {
     if (isPath(node)) return this.#path(node, scope)
     if (node['syntax_type'] === 'LAMBDA_KEYWORD') {
       const parameters = [child(node, 'lhs'), ...argumentsOf(child(node, 'lhs'))].flatMap(namesOf)
-      return this.#expression(node['expr'], behindNames(scope, parameters), isUnderCondition)
+      return this.#expression(node['expr'], behind(scope, [], parameters), isUnderCondition)
     }
     for (const [operand, role] of rolesIn(node, isUnderCondition)) this.#roles.set(operand, role)
     if (node['class'] === 'STAR' || node['class'] === 'POSITIONAL_REFERENCE') takeUntraced(starOf(node, scope))
@@ -305,16 +305,17 @@ function behindTables(outer: Scope, source: Node): Scope {
     const isRightHidden = /SEMI|ANTI/.test(String(source['join_type']))
     return behindTables(isRightHidden ? outer : behindTables(outer, child(source, 'right')), child(source, 'left'))
   }
-  if (source['type'] === 'BASE_TABLE' && !isCte(source, outer)) return behind(outer, [tablePathOf(source)])
-  return /^json_(each|tree)$/.test(functionOf(child(source, 'function'))) ? behindNames(outer, ['key', 'value']) : outer
+  if (source['type'] === 'BASE_TABLE' && !isCte(source, outer)) return behind(outer, [tablePathOf(source)], [])
+  return /^json_(each|tree)$/.test(functionOf(child(source, 'function'))) ? behind(outer, [], ['key', 'value']) : outer
 }
 
-function behind(scope: Scope, tables: readonly (readonly string[])[]): Scope {
-  return { ...scope, tables: scope.tables.map(table => ({ ...table, innerTables: [...(table.innerTables ?? []), ...tables] })) }
-}
-
-function behindNames(scope: Scope, names: readonly string[]): Scope {
-  return { ...scope, tables: scope.tables.map(table => ({ ...table, innerNames: [...(table.innerNames ?? []), ...names.map(folded)] })) }
+function behind(scope: Scope, tables: readonly (readonly string[])[], names: readonly string[]): Scope {
+  const outerTables = scope.tables.map(({ innerTables = [], innerNames = [], ...table }) => ({
+    ...table,
+    innerTables: [...innerTables, ...tables],
+    innerNames: [...innerNames, ...names.map(folded)],
+  }))
+  return { ...scope, tables: outerTables }
 }
 
 /** Says what a node does with its operands. `isUnderCondition`: another condition may turn a result of false into true. */

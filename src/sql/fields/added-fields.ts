@@ -13,7 +13,7 @@ import { isOwnName, messageColumns, namedColumns, pathText, withDescendants } fr
 import { decodeRows, idHeader, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
 import { hasFieldsBeyondLimit, pathsWithoutColumn, withParsedFields } from './fields-without-column.ts'
-import { JsonFields, document, holds, pointerTo, withColumns } from './json-fields.ts'
+import { JsonFields, document, holds, pointerTo, withColumns, withTypesOf } from './json-fields.ts'
 import type { JsonColumn } from './json-fields.ts'
 import { KnownFields } from './known-fields.ts'
 import { ownNamesOf, siblingLacks, siblingsOf, spellingLacks } from './other-columns.ts'
@@ -25,7 +25,9 @@ export interface AddedFields extends Findings {
   readonly columns: readonly string[]
   /** For a typed table, the fields that are read from the JSON. */
   readonly paths?: readonly (readonly string[])[]
-  /** The SELECT of the view with these columns, if they come from plain JSON. */
+  /** Their types, if they come from plain JSON. */
+  readonly json?: readonly JsonColumn[]
+  /** The SELECT of the view with these columns, in the same case. */
   readonly select?: string
   /** Describes the topic's messages and their fields. It is added to the error if no field has the wanted name. */
   readonly hint?: string
@@ -51,8 +53,15 @@ const HAS_PREFIX = `"value" < '\\x02'::BLOB`
 
 /**
  * `names` are the names in the statement that may be columns. Fields and types are inferred from the rows that pass the filter of the view.
+ * Fields of plain JSON keep the types that they have in `typed`.
  */
-export async function addFields(job: Job, view: TopicView, names: readonly string[], services: FieldServices): Promise<AddedFields> {
+export async function addFields(
+  job: Job,
+  view: TopicView,
+  names: readonly string[],
+  services: FieldServices,
+  typed: readonly JsonColumn[],
+): Promise<AddedFields> {
   const wanted = wantedAmong(view, names)
   if (wanted.length === 0) return nothing
   const known = new KnownFields(view, pathsOf(view, wanted))
@@ -60,7 +69,8 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
     const found = await plainJsonIn(job, { ...view, filter }, wanted, 'all')
     return found !== null && isClean(found) ? found.columns : null
   })
-  if (recalled !== null) return await addJson(job, view, { columns: recalled, invalid: 0, hasRepeats: false, otherSpellings: [] })
+  if (recalled !== null)
+    return await addJson(job, view, { columns: withTypesOf(typed, recalled), invalid: 0, hasRepeats: false, otherSpellings: [] })
   const rows = `${view.rows} WHERE ${view.filter} AND ${HAS_VALUE}`
   const all = await kindsOf(job, rows, view, wanted)
   // Until the topic has the format `auto`, plain JSON keeps the types that DuckDB finds: a time is text, for example.
@@ -70,7 +80,7 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
     return await addDecoded(job, view, wanted, ofSchemas, all.kind)
   const found = await jsonIn(job, view, wanted, all, 'all')
   if (found.columns.length > 0 && all.withId === 0 && isClean(found)) known.remember(found.columns)
-  const added = await addJson(job, view, found)
+  const added = await addJson(job, view, { ...found, columns: withTypesOf(typed, found.columns) })
   if (added.columns.length > 0 || all.objects === 0) return added
   if (all.envelopes > 0) return await addDecoded(job, view, wanted, await decodeRows(job, { from: rows }, asAuto(view), services), 'JSON')
   const keys = `SELECT DISTINCT unnest(json_keys(${document})) FROM (FROM ${rows} LIMIT ${SAMPLE_ROWS}) ORDER BY 1`
@@ -78,7 +88,12 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
 }
 
 /** The same for a table with typed columns, in which a field of its JSON has none: it is beyond the limit, or was always null or empty. */
-export async function addWithoutColumn(job: Job, view: TopicView, names: readonly string[]): Promise<AddedFields> {
+export async function addWithoutColumn(
+  job: Job,
+  view: TopicView,
+  names: readonly string[],
+  typed: readonly JsonColumn[] = [],
+): Promise<AddedFields> {
   const paths = await pathsWithoutColumn(job, view, names)
   if (paths.length === 0) return nothing
   const { select: rows, lacks } = (await view.messages!.select?.()) ?? { select: view.select, lacks: [] }
@@ -87,13 +102,15 @@ export async function addWithoutColumn(job: Job, view: TopicView, names: readonl
   const kinds = await kindsOf(job, `${messages.rows} WHERE ${view.filter} AND ${HAS_VALUE}`, view, roots)
   if (kinds.withId + kinds.envelopes > 0) return nothing
   const found = await jsonIn(job, messages, roots, kinds, 'all')
-  const { select, parsed } = withParsedFields(rows, view, paths, found)
+  const json = withTypesOf(typed, found.columns)
+  const { select, parsed } = withParsedFields(rows, view, paths, { ...found, columns: json })
   if (parsed.length === 0) return nothing
   await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${select}`)
   const text = `${view.topic} has reached bayou.value.columns.max, so ${parsed.map(pathText).join(', ')} came from the JSON in value. Raise that config to get columns.`
   return {
     columns: parsed.map(([name]) => name!),
     paths: parsed,
+    json,
     select,
     warnings: hasFieldsBeyondLimit(view) ? [text] : [],
     lacks: [...lacks, ...(await otherSpellingLacks(job, messages, found))],
@@ -247,7 +264,7 @@ async function addJson(job: Job, view: TopicView, found: FoundJson): Promise<Add
     `${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from the JSON in value` +
       `${invalid > 0 ? ` (values that are no JSON: ${invalid})` : ''}. ${adviceOf(view)}`,
   ]
-  return { columns: added, select, warnings, lacks: await otherSpellingLacks(job, view, found) }
+  return { columns: added, json: columns, select, warnings, lacks: await otherSpellingLacks(job, view, found) }
 }
 
 async function otherSpellingLacks(job: Job, view: TopicView, found: FoundJson): Promise<string[]> {

@@ -6,7 +6,7 @@ import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
 import { pathText } from './columns.ts'
-import { isNumber, joinedStructure, withEmptyObjects } from './json-structures.ts'
+import { isNumber, joinedStructure, withEmptyObjects, withMembersOf } from './json-structures.ts'
 import type { Structure } from './json-structures.ts'
 
 /** Keys; null stands for the elements of an array. */
@@ -54,6 +54,14 @@ export function holds(columns: readonly JsonColumn[], others: readonly JsonColum
   return others.every(({ name, key, structure, hasLongNumbers }) => {
     const own = columns.find(column => column.name === name && column.key === key)?.structure
     return own !== undefined && JSON.stringify(own) === JSON.stringify(hasLongNumbers ? structure : joinedStructure(own, structure))
+  })
+}
+
+/** Returns the columns of all rows with the types of `covered`, which are those of the rows that the statement is about. */
+export function withTypesOf(covered: readonly JsonColumn[], all: readonly JsonColumn[]): JsonColumn[] {
+  return all.map(column => {
+    const own = covered.find(({ key }) => key === column.key)
+    return own === undefined ? column : { ...column, structure: withMembersOf(own.structure, column.structure) }
   })
 }
 

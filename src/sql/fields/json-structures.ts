@@ -20,6 +20,15 @@ export function joinedStructure(a: Structure, b: Structure): Structure {
   return Object.fromEntries(members)
 }
 
+/** Returns `own` with the further members of `wider`, which is the structure of more values. */
+export function withMembersOf(own: Structure, wider: Structure): Structure {
+  if (typeof wider === 'string') return own === 'NULL' ? wider : own
+  if (typeof own === 'string' || Array.isArray(own) !== Array.isArray(wider)) return wider
+  if (Array.isArray(wider)) return [withMembersOf((own as Structure[])[0]!, wider[0]!)]
+  const members = new Map(Object.entries(own))
+  return Object.fromEntries(Object.entries(wider).map(([key, inner]) => [key, withMembersOf(members.get(key) ?? 'NULL', inner)]))
+}
+
 /**
  * DuckDB says `JSON` for an empty object, as for values of different kinds. `nulled` is the structure of the same value with null in place
  * of its empty objects, which tells the two apart.

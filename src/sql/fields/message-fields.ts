@@ -19,6 +19,7 @@ import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn,
 import type { Column, NamedColumn } from './columns.ts'
 import { hasFieldsBeyondLimit, limitHints } from './fields-without-column.ts'
 import { unionPairs } from './former-unions.ts'
+import type { JsonColumn } from './json-fields.ts'
 import {
   ambiguityLacks,
   columnNameHints,
@@ -97,24 +98,22 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   await showWhole(false)
   let hasTexts = false
   const parsable = views.filter(view => storesBytes(view) || (view.messages !== undefined && view.values?.format === 'auto'))
-  const unfiltered = (view: TopicView): TopicView => ({ ...view, filter: 'true' })
-  const add = async (names: readonly string[], to: (view: TopicView) => TopicView = view => view): Promise<void> => {
-    const find = (view: TopicView) => (storesBytes(view) ? addFields(job, view, names, services) : addWithoutColumn(job, view, names))
+  /** `isEnough` says whether the fields of the rows that pass the filter will do. Otherwise the other rows add theirs. */
+  const add = async (names: readonly string[], isEnough: (view: TopicView, covered: AddedFields) => boolean): Promise<void> => {
+    const find = (view: TopicView, typed: readonly JsonColumn[] = []): Promise<AddedFields> =>
+      storesBytes(view) ? addFields(job, view, names, services, typed) : addWithoutColumn(job, view, names, typed)
     for (const view of parsable) {
-      const covered = await find(to(view))
-      // A name that only other rows have must not get another meaning. Nothing else widens the search, as those rows may have other types.
-      const earlier = added.get(view)?.columns.filter(name => isAskedFor(view, name))
-      const needed = new Set((earlier ?? mistakableNames(view, parts)).map(folded))
-      const isEnough = to(view).filter === 'true' || needed.isSubsetOf(new Set(covered.columns.map(folded)))
-      const wider = isEnough ? covered : await find(unfiltered(view))
+      const covered = await find(view)
+      const wider = view.filter === 'true' || isEnough(view, covered) ? covered : await find({ ...view, filter: 'true' }, covered.json)
       added.set(view, wider.columns.length > 0 ? wider : covered)
       await show(view, whole.get(view)!)
     }
   }
   const remedies = [
-    ...(parsable.length > 0 ? [() => add(inspection.columnNames)] : []),
+    // A field that was found before must stay, or its name would get another meaning.
+    ...(parsable.length > 0 ? [() => add(inspection.columnNames, (view, covered) => hasAll(covered, added.get(view)!.columns))] : []),
     // The rows that pass the statement's filter may all lack a field, so the second attempt looks for it in all rows.
-    ...(parsable.some(({ filter }) => filter !== 'true') ? [() => add(inspection.columnNames, unfiltered)] : []),
+    ...(parsable.some(({ filter }) => filter !== 'true') ? [() => add(inspection.columnNames, () => false)] : []),
   ]
   let mayEndEarly = views.length === 1
   const run = async (): Promise<T> => {
@@ -150,7 +149,10 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   // In other tables only empty fields lack a column. They are worth a search of all rows only if their name has another meaning.
   const unknown = parsable.filter(view => storesBytes(view) || hasFieldsBeyondLimit(view))
   const rowNames = unknown.flatMap(({ uses }) => uses.flatMap(use => use.rowNames))
-  await add([...inspection.unsureNames, ...rowNames], view => (unknown.includes(view) ? unfiltered(view) : view))
+  await add(
+    [...inspection.unsureNames, ...rowNames],
+    (view, covered) => !unknown.includes(view) && hasAll(covered, mistakableNames(view, parts)),
+  )
   const result = await run()
   let mayPass = false
   for (const view of views) {
@@ -167,12 +169,8 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   return { result, lacks, warnings, mayPass, suggestions: await suggestionsFor(job, sql, choices) }
 }
 
-/** A name that only inner queries have does not count, since their own tables come first. */
-function isAskedFor({ uses }: TopicView, name: string): boolean {
-  return uses.some(({ paths, mentions, rowNames }) => {
-    const own = mentions.length === 0 ? paths : mentions.filter(({ innerTables }) => innerTables === undefined).map(({ path }) => path)
-    return [...own.map(([root]) => root!), ...rowNames].map(folded).includes(folded(name))
-  })
+function hasAll({ columns }: AddedFields, names: readonly string[]): boolean {
+  return new Set(columns.map(folded)).isSupersetOf(new Set(names.map(folded)))
 }
 
 /** Returns the names without a column that the statement asks the view for, and that DuckDB would take for a function or another topic's column. */

@@ -33,7 +33,7 @@ export interface Mention {
   readonly path: readonly string[]
   /** The names before `path`, which stand for the table. */
   readonly table: readonly string[]
-  /** The tables of inner queries, if it is in one. If one of them has such a column, that is meant instead. */
+  /** The tables of inner queries. If one of them has such a column, that is meant instead. */
   readonly innerTables?: readonly (readonly string[])[] | undefined
   /**
    * What happens to the value. `presence`: it is counted or tested for NULL. `equals`, `differs` and `order`: it is compared with
