@@ -143,6 +143,13 @@ test('a field that only other rows have keeps its name, and changes no type', as
   }
 })
 
+test('an object that is a text in other rows has the members that only other rows have', async () => {
+  const messages = ['{"box":{"v":1,"w":2}}', '{"box":"none"}', '{"box":{"v":9}}', '{"box":{"v":10}}']
+  await create('crates', messages, { 'bayou.value.format': 'bytes' })
+  await expect('SELECT count(box), max(box.v), max(box.w) FROM crates WHERE "offset" > 1', [2, 10, null])
+  await expect('SELECT box, box.w FROM crates WHERE "offset" = 2', [{ v: 9, w: null }, null])
+})
+
 test('a field named user keeps its name in a lambda', async () => {
   await create('tips', ['{"n":1,"user":"ann"}', '{"n":1,"amount":9}'], { 'bayou.value.columns.max': '1' })
   await expect('SELECT amount, list_transform([1], lambda x: user) FROM tips WHERE "offset" = 1', [9, [null]])

@@ -70,7 +70,12 @@ export async function addFields(
     return found !== null && isClean(found) ? found.columns : null
   })
   if (recalled !== null)
-    return await addJson(job, view, { columns: withTypesOf(typed, recalled), invalid: 0, hasRepeats: false, otherSpellings: [] })
+    return await addJson(job, view, {
+      columns: withTypesOf(typed, recalled, namedPaths(view)),
+      invalid: 0,
+      hasRepeats: false,
+      otherSpellings: [],
+    })
   const rows = `${view.rows} WHERE ${view.filter} AND ${HAS_VALUE}`
   const all = await kindsOf(job, rows, view, wanted)
   // Until the topic has the format `auto`, plain JSON keeps the types that DuckDB finds: a time is text, for example.
@@ -80,7 +85,7 @@ export async function addFields(
     return await addDecoded(job, view, wanted, ofSchemas, all.kind)
   const found = await jsonIn(job, view, wanted, all, 'all')
   if (found.columns.length > 0 && all.withId === 0 && isClean(found)) known.remember(found.columns)
-  const added = await addJson(job, view, { ...found, columns: withTypesOf(typed, found.columns) })
+  const added = await addJson(job, view, { ...found, columns: withTypesOf(typed, found.columns, namedPaths(view)) })
   if (added.columns.length > 0 || all.objects === 0) return added
   if (all.envelopes > 0) return await addDecoded(job, view, wanted, await decodeRows(job, { from: rows }, asAuto(view), services), 'JSON')
   const keys = `SELECT DISTINCT unnest(json_keys(${document})) FROM (FROM ${rows} LIMIT ${SAMPLE_ROWS}) ORDER BY 1`
@@ -102,7 +107,7 @@ export async function addWithoutColumn(
   const kinds = await kindsOf(job, `${messages.rows} WHERE ${view.filter} AND ${HAS_VALUE}`, view, roots)
   if (kinds.withId + kinds.envelopes > 0) return nothing
   const found = await jsonIn(job, messages, roots, kinds, 'all')
-  const json = withTypesOf(typed, found.columns)
+  const json = withTypesOf(typed, found.columns, namedPaths(view))
   const { select, parsed } = withParsedFields(rows, view, paths, { ...found, columns: json })
   if (parsed.length === 0) return nothing
   await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${select}`)
@@ -219,12 +224,13 @@ function wantedAmong(view: TopicView, names: readonly string[]): string[] {
   return names.filter(name => !known.has(folded(name)) && !isOwnName(name))
 }
 
+function namedPaths({ uses }: TopicView): (readonly string[])[] {
+  return uses.flatMap(({ paths }) => paths)
+}
+
 /** Returns the names, each with the fields below it that the statement needs. */
 function pathsOf(view: TopicView, names: readonly string[]): (readonly string[])[] {
-  const used = Map.groupBy(
-    view.uses.flatMap(({ paths }) => paths),
-    ([name]) => name,
-  )
+  const used = Map.groupBy(namedPaths(view), ([name]) => name)
   const isWhole = view.uses.some(({ stars, rowNames }) => stars.length + rowNames.length > 0)
   return names.flatMap(name => {
     const below = used.get(name) ?? []

@@ -6,7 +6,7 @@ import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
 import { pathText } from './columns.ts'
-import { isNumber, joinedStructure, withEmptyObjects, withMembersOf } from './json-structures.ts'
+import { isNumber, joinedStructure, restsOf, withEmptyObjects, withMembersOf } from './json-structures.ts'
 import type { Structure } from './json-structures.ts'
 
 /** Keys; null stands for the elements of an array. */
@@ -58,10 +58,16 @@ export function holds(columns: readonly JsonColumn[], others: readonly JsonColum
 }
 
 /** Returns the columns of all rows with the types of `covered`, which are those of the rows that the statement is about. */
-export function withTypesOf(covered: readonly JsonColumn[], all: readonly JsonColumn[]): JsonColumn[] {
+export function withTypesOf(
+  covered: readonly JsonColumn[],
+  all: readonly JsonColumn[],
+  paths: readonly (readonly string[])[],
+): JsonColumn[] {
   return all.map(column => {
     const own = covered.find(({ key }) => key === column.key)
-    return own === undefined ? column : { ...column, structure: withMembersOf(own.structure, column.structure) }
+    return own === undefined
+      ? column
+      : { ...column, structure: withMembersOf(own.structure, column.structure, restsOf(paths, column.name)) }
   })
 }
 
@@ -207,11 +213,6 @@ function structureOf(rows: readonly (readonly [place: number, structure: string,
     if (JSON.stringify(joined).length > STRUCTURE_LENGTH_MAX) return 'JSON'
   }
   return joined
-}
-
-function restsOf(paths: readonly (readonly string[])[], name: string): string[][] {
-  const wanted = folded(name)
-  return paths.filter(([first = '']) => first.length === name.length && folded(first) === wanted).map(path => path.slice(1))
 }
 
 function mapNumbers(structure: Structure, path: JsonPath, map: (type: string, path: JsonPath) => string): Structure {

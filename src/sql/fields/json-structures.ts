@@ -1,4 +1,5 @@
 /** The types of JSON values, in the form that DuckDB's `json_structure` returns and `json_transform` takes. */
+import { folded } from '../sql-text.ts'
 
 export type Structure = string | Structure[] | { [key: string]: Structure }
 
@@ -20,13 +21,28 @@ export function joinedStructure(a: Structure, b: Structure): Structure {
   return Object.fromEntries(members)
 }
 
-/** Returns `own` with the further members of `wider`, which is the structure of more values. */
-export function withMembersOf(own: Structure, wider: Structure): Structure {
+/**
+ * Returns `own` with the further members of `wider`, which is the structure of more values. `JSON` may have any member, so it adds those
+ * that `paths` name.
+ */
+export function withMembersOf(own: Structure, wider: Structure, paths: readonly (readonly string[])[]): Structure {
+  if (wider === 'JSON' && typeof own === 'object' && !Array.isArray(own)) {
+    const keys = [...Object.keys(own), ...paths.flatMap(path => path.slice(0, 1))]
+    const added = keys.filter((key, at) => keys.findIndex(one => folded(one) === folded(key)) === at)
+    return withMembersOf(own, Object.fromEntries([...Object.keys(own), ...added].map(key => [key, 'JSON'])), paths)
+  }
   if (typeof wider === 'string') return own === 'NULL' ? wider : own
   if (typeof own === 'string' || Array.isArray(own) !== Array.isArray(wider)) return wider
-  if (Array.isArray(wider)) return [withMembersOf((own as Structure[])[0]!, wider[0]!)]
+  if (Array.isArray(wider)) return [withMembersOf((own as Structure[])[0]!, wider[0]!, paths)]
   const members = new Map(Object.entries(own))
-  return Object.fromEntries(Object.entries(wider).map(([key, inner]) => [key, withMembersOf(members.get(key) ?? 'NULL', inner)]))
+  return Object.fromEntries(
+    Object.entries(wider).map(([key, inner]) => [key, withMembersOf(members.get(key) ?? 'NULL', inner, restsOf(paths, key))]),
+  )
+}
+
+export function restsOf(paths: readonly (readonly string[])[], name: string): string[][] {
+  const wanted = folded(name)
+  return paths.filter(([first = '']) => first.length === name.length && folded(first) === wanted).map(path => path.slice(1))
 }
 
 /**
