@@ -150,6 +150,16 @@ test('an object that is a text in other rows has the members that only other row
   await expect('SELECT box, box.w FROM crates WHERE "offset" = 2', [{ v: 9, w: null }, null])
 })
 
+test('another spelling is no gap in rows that the filter leaves out', async () => {
+  const messages = ['{"n":1,"code":"a","Name":"x"}', '{"n":1,"name":"y"}']
+  await create('labels', messages, { 'bayou.value.format': 'bytes' })
+  await create('badges', messages, { 'bayou.value.columns.max': '1' })
+  for (const topic of ['labels', 'badges']) {
+    await expect(`SELECT code, name FROM ${topic} WHERE "offset" = 1`, [null, 'y'])
+    await assert.rejects(rowsOf(api, `SELECT user, name FROM ${topic} WHERE "offset" < 2`), { code: 'INCOMPLETE' })
+  }
+})
+
 test('a field named user keeps its name in a lambda', async () => {
   await create('tips', ['{"n":1,"user":"ann"}', '{"n":1,"amount":9}'], { 'bayou.value.columns.max': '1' })
   await expect('SELECT amount, list_transform([1], lambda x: user) FROM tips WHERE "offset" = 1', [9, [null]])

@@ -21,6 +21,12 @@ import { cureOf, joinedFindings, listText, rowsText } from './topic-view.ts'
 import type { FieldServices, Findings, TopicView } from './topic-view.ts'
 import { checkedRowsMax, missLacks, unreadLacks } from './values-as-bytes.ts'
 
+/** The rows that a statement is about, with the fields that were found in them. */
+export interface CoveredRows {
+  readonly filter: string
+  readonly json: readonly JsonColumn[]
+}
+
 export interface AddedFields extends Findings {
   readonly columns: readonly string[]
   /** For a typed table, the fields that are read from the JSON. */
@@ -53,14 +59,14 @@ const HAS_PREFIX = `"value" < '\\x02'::BLOB`
 
 /**
  * `names` are the names in the statement that may be columns. Fields and types are inferred from the rows that pass the filter of the view.
- * Fields of plain JSON keep the types that they have in `typed`.
+ * Fields of plain JSON keep the types that they have in the `covered` rows, and only those rows can lack values.
  */
 export async function addFields(
   job: Job,
   view: TopicView,
   names: readonly string[],
   services: FieldServices,
-  typed: readonly JsonColumn[],
+  covered: CoveredRows,
 ): Promise<AddedFields> {
   const wanted = wantedAmong(view, names)
   if (wanted.length === 0) return nothing
@@ -71,7 +77,7 @@ export async function addFields(
   })
   if (recalled !== null)
     return await addJson(job, view, {
-      columns: withTypesOf(typed, recalled, namedPaths(view)),
+      columns: withTypesOf(covered.json, recalled, namedPaths(view)),
       invalid: 0,
       hasRepeats: false,
       otherSpellings: [],
@@ -85,7 +91,11 @@ export async function addFields(
     return await addDecoded(job, view, wanted, ofSchemas, all.kind)
   const found = await jsonIn(job, view, wanted, all, 'all')
   if (found.columns.length > 0 && all.withId === 0 && isClean(found)) known.remember(found.columns)
-  const added = await addJson(job, view, { ...found, columns: withTypesOf(typed, found.columns, namedPaths(view)) })
+  const added = await addJson(
+    job,
+    { ...view, filter: covered.filter },
+    { ...found, columns: withTypesOf(covered.json, found.columns, namedPaths(view)) },
+  )
   if (added.columns.length > 0 || all.objects === 0) return added
   if (all.envelopes > 0) return await addDecoded(job, view, wanted, await decodeRows(job, { from: rows }, asAuto(view), services), 'JSON')
   const keys = `SELECT DISTINCT unnest(json_keys(${document})) FROM (FROM ${rows} LIMIT ${SAMPLE_ROWS}) ORDER BY 1`
@@ -97,7 +107,7 @@ export async function addWithoutColumn(
   job: Job,
   view: TopicView,
   names: readonly string[],
-  typed: readonly JsonColumn[] = [],
+  covered: CoveredRows = { filter: view.filter, json: [] },
 ): Promise<AddedFields> {
   const paths = await pathsWithoutColumn(job, view, names)
   if (paths.length === 0) return nothing
@@ -107,7 +117,7 @@ export async function addWithoutColumn(
   const kinds = await kindsOf(job, `${messages.rows} WHERE ${view.filter} AND ${HAS_VALUE}`, view, roots)
   if (kinds.withId + kinds.envelopes > 0) return nothing
   const found = await jsonIn(job, messages, roots, kinds, 'all')
-  const json = withTypesOf(typed, found.columns, namedPaths(view))
+  const json = withTypesOf(covered.json, found.columns, namedPaths(view))
   const { select, parsed } = withParsedFields(rows, view, paths, { ...found, columns: json })
   if (parsed.length === 0) return nothing
   await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${select}`)
@@ -118,7 +128,7 @@ export async function addWithoutColumn(
     json,
     select,
     warnings: hasFieldsBeyondLimit(view) ? [text] : [],
-    lacks: [...lacks, ...(await otherSpellingLacks(job, messages, found))],
+    lacks: [...lacks, ...(await otherSpellingLacks(job, { ...messages, filter: covered.filter }, found))],
   }
 }
 

@@ -14,12 +14,11 @@ import type { Job } from '../job.ts'
 import { folded, identifier, SESSION_NAMES } from '../sql-text.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
 import { addFields, addWithoutColumn, hiddenColumns, selectEarly } from './added-fields.ts'
-import type { AddedFields } from './added-fields.ts'
+import type { AddedFields, CoveredRows } from './added-fields.ts'
 import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn, withDescendants } from './columns.ts'
 import type { Column, NamedColumn } from './columns.ts'
 import { hasFieldsBeyondLimit, limitHints } from './fields-without-column.ts'
 import { unionPairs } from './former-unions.ts'
-import type { JsonColumn } from './json-fields.ts'
 import {
   ambiguityLacks,
   columnNameHints,
@@ -100,11 +99,15 @@ export async function withMessageFields<T extends Selected>(parts: FieldParts, s
   const parsable = views.filter(view => storesBytes(view) || (view.messages !== undefined && view.values?.format === 'auto'))
   /** `isEnough` says whether the fields of the rows that pass the filter will do. Otherwise the other rows add theirs. */
   const add = async (names: readonly string[], isEnough: (view: TopicView, covered: AddedFields) => boolean): Promise<void> => {
-    const find = (view: TopicView, typed: readonly JsonColumn[] = []): Promise<AddedFields> =>
-      storesBytes(view) ? addFields(job, view, names, services, typed) : addWithoutColumn(job, view, names, typed)
+    const find = (view: TopicView, covered: CoveredRows): Promise<AddedFields> =>
+      storesBytes(view) ? addFields(job, view, names, services, covered) : addWithoutColumn(job, view, names, covered)
     for (const view of parsable) {
-      const covered = await find(view)
-      const wider = view.filter === 'true' || isEnough(view, covered) ? covered : await find({ ...view, filter: 'true' }, covered.json)
+      const { filter } = view
+      const covered = await find(view, { filter, json: [] })
+      const wider =
+        filter === 'true' || isEnough(view, covered)
+          ? covered
+          : await find({ ...view, filter: 'true' }, { filter, json: covered.json ?? [] })
       added.set(view, wider.columns.length > 0 ? wider : covered)
       await show(view, whole.get(view)!)
     }
