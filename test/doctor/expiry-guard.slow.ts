@@ -59,6 +59,18 @@ test('records are refused from a week before the first deletion', async t => {
   }
 })
 
+test('a rule counts as due if the first entry of the journal is gone, and the objects are too many to tell their age', async t => {
+  const { mock, guard, inDays } = await open(t)
+  const isRefused = () => guard.run().then(() => guard.refusal !== null)
+  for (let n = 0; n < 1000; n++) mock.objects.set(`prod/lanes/${n}`, { body: Buffer.from('1'), at: inDays(0) })
+  setRule(mock, after(365))
+  assert.equal(await isRefused(), false)
+  mock.objects.delete(`prod/${journalKey(1)}`)
+  assert.equal(await isRefused(), true)
+  setRule(mock, after(365, 'scratch/'))
+  assert.equal(await isRefused(), false)
+})
+
 test('without the permission to read rules, the expiry of a new object shows that of the older ones', async t => {
   for (const [days, isRefused] of [
     [16, true],

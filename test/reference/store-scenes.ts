@@ -44,11 +44,16 @@ export const storeScenes: readonly Scene[] = [
       await goOn(deployment)
 
       await store.administer(tools.mc, 'ilm rule add company/lake --expire-days 30')
+      await restart(leader)
+      await reported(deployment, 'store.expiry')
+      await goOn(deployment)
+      // Without the journal's first entry, the rule would count as due, and records would be refused (test/doctor/expiry-guard.slow.ts).
+      await store.administer(tools.mc, 'ilm rule rm --all --force company/lake')
+
       await brokers.whole()
       await store.administer(tools.mc, 'rm --recursive --force company/lake/prod/meta/journal/')
       await reported(deployment, 'store.journal')
       await restart(leader)
-      await reported(deployment, 'store.expiry')
     },
   },
   {
