@@ -4,6 +4,7 @@
  */
 import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
+import { strayCommitOrThrow } from '../current/stray-commit.ts'
 import { notesKeyOf } from '../current/table-format.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import type { Env } from '../env.ts'
@@ -244,7 +245,10 @@ async function readDerivedTables({ store, env, checkpoints }: CutSource, state: 
   const own = [...storedTopics(state)].filter(topic => !topic.internal && !isAttached(topic))
   await atOnce(TABLES_AT_ONCE, own, async topic => {
     const location = currentLocation(topic.location)!
-    const table = await readTable(store, env.clock, location, checkpoints)
+    const table = await readTable(store, env.clock, location, checkpoints).catch(async (error: unknown) => {
+      await strayCommitOrThrow(store, location, error)
+      return null
+    })
     if (table === null) return
     const key = notesKeyOf(location, table.snapshot.txns)
     const body = key === null ? null : await provingAbsence(store).get(key)

@@ -19,7 +19,9 @@ import { createOnce } from '../log/create-once.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, notesPrefix } from '../paths.ts'
+import { allEnded } from '../tasks/all-ended.ts'
 import { isSameLog, noteLog } from './same-log.ts'
+import { strayCommitOrThrow } from './stray-commit.ts'
 import { notesKeyOf } from './table-format.ts'
 
 export interface TableLogParts {
@@ -27,6 +29,8 @@ export interface TableLogParts {
   readonly env: Env
   readonly checkpoints: CheckpointEngine
   readonly location: string
+  /** For others than the maintainer, who must delete nothing. */
+  readonly isReadOnly?: boolean
   readonly upkeep: UpkeepOptions & { readonly deletedFileRetentionMs: number }
 }
 
@@ -57,12 +61,13 @@ export class TableLog {
 
   /** Returns the newest version, or null if there is no table. */
   async read(): Promise<TableState | null> {
-    const { store } = this.#parts
-    if (!(await isSameLog(store, this.table))) this.#open = this.#opened()
+    const { store, location, isReadOnly } = this.#parts
+    if ((await allEnded([isSameLog(store, this.table), this.#hasBeginning()])).includes(false)) this.#open = this.#opened()
     try {
       await this.table.poll()
     } catch (error) {
-      if (!(error instanceof DeltaError && error.kind === 'missing')) throw error
+      const stray = await strayCommitOrThrow(store, location, error)
+      if (stray !== null && isReadOnly !== true) await store.delete([stray])
       this.#open = this.#opened()
       return null
     }
@@ -77,7 +82,8 @@ export class TableLog {
     if (this.table.isLoaded) {
       const outcome = await this.table.commit(change)
       if (outcome.kind === 'suspended') throw new DeltaError('unsupported', outcome.reason)
-      await noteLog(store, this.table)
+      // If the folder was deleted meanwhile, this deletes the commit too.
+      await this.read()
       return outcome.kind === 'committed'
     }
     const metadata = change.metadata!
@@ -128,6 +134,12 @@ export class TableLog {
   get #isSweepDue(): boolean {
     const { atMs, after } = this.#sweep
     return (after !== null || this.#parts.env.clock.monotonic() - atMs > SWEEP_MS) && this.upkeep.mayHaveOrphans
+  }
+
+  /** A deletion of the folder may have missed the newest commit, which is all that `isSameLog` looks at. */
+  async #hasBeginning(): Promise<boolean> {
+    const { isLoaded, location, checkpoint } = this.table
+    return !isLoaded || (await this.#parts.store.head(deltaCommitKey(location, Math.max(0, checkpoint.version)))) !== null
   }
 
   #opened(): { readonly table: DeltaTable; readonly upkeep: TableUpkeep } {

@@ -194,7 +194,7 @@ export async function loadTable(
   }
 }
 
-function missing(location: string): DeltaError {
+export function missing(location: string): DeltaError {
   return new DeltaError('missing', `there is no Delta table at ${location}`)
 }
 

@@ -5,10 +5,11 @@
 import type { TablePlace as AttachedPlace } from '../attached/source-table.ts'
 import { currentTableOf } from '../current/location.ts'
 import { isSameLog, noteLog } from '../current/same-log.ts'
+import { strayCommitOrThrow } from '../current/stray-commit.ts'
 import { appIds, endsOf } from '../current/table-format.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { DeltaError } from '../delta/errors.ts'
-import { loadTable } from '../delta/load.ts'
+import { loadTable, missing } from '../delta/load.ts'
 import { stateOf } from '../delta/table-state.ts'
 import type { TableState } from '../delta/table-state.ts'
 import { DeltaTable } from '../delta/table.ts'
@@ -108,7 +109,10 @@ export class FreshTables {
     return tableAt({ store, location }, false, async () => {
       if (!(await isSameLog(store, this.#follow(location)))) this.#forget(location)
       const table = this.#follow(location)
-      const state = await this.#read(topic, location, null)
+      const state = await this.#read(topic, location, null).catch(async (error: unknown) => {
+        await strayCommitOrThrow(store, location, error)
+        throw missing(location)
+      })
       if (table.isLoaded) await noteLog(store, table)
       return state
     })

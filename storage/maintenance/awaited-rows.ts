@@ -31,7 +31,8 @@ export async function awaitedRows(
 ): Promise<AwaitedRows> {
   const location = currentLocation(table.location)
   if (config.hasCurrentTable !== true || location === null) return noAwaitedRows
-  if (!logs.has(table)) logs.set(table, new TableLog({ store, env, checkpoints, location, upkeep: { deletedFileRetentionMs: Infinity } }))
+  if (!logs.has(table))
+    logs.set(table, new TableLog({ store, env, checkpoints, location, isReadOnly: true, upkeep: { deletedFileRetentionMs: Infinity } }))
   const state = await logs
     .get(table)!
     .read()
