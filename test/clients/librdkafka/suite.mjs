@@ -98,8 +98,7 @@ describe('messages', () => {
       member.seen.map(({ message }) => message.key?.toString('latin1') ?? null),
       [null, 'tombstone', '', int64.toString('latin1')],
     )
-    // The client gives an empty value as null; that the broker keeps the two apart is shown in records.test.ts.
-    assert.deepEqual(values(member.seen), ['no key', null, null, 'int64'])
+    assert.deepEqual(values(member.seen), ['no key', null, '', 'int64'])
   })
 
   test('headers: duplicates, unicode and bytes', async () => {
