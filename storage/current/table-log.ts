@@ -8,6 +8,7 @@ import { commitOf } from '../delta/change.ts'
 import type { TableChange } from '../delta/change.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { DeltaError } from '../delta/errors.ts'
+import { checkpointKey } from '../delta/log-files.ts'
 import { tableProtocol } from '../delta/schema.ts'
 import { stateOf } from '../delta/table-state.ts'
 import type { TableState } from '../delta/table-state.ts'
@@ -82,8 +83,7 @@ export class TableLog {
     if (this.table.isLoaded) {
       const outcome = await this.table.commit(change)
       if (outcome.kind === 'suspended') throw new DeltaError('unsupported', outcome.reason)
-      // If the folder was deleted meanwhile, this deletes the commit too.
-      await this.read()
+      await noteLog(store, this.table)
       return outcome.kind === 'committed'
     }
     const metadata = change.metadata!
@@ -139,7 +139,9 @@ export class TableLog {
   /** A deletion of the folder may have missed the newest commit, which is all that `isSameLog` looks at. */
   async #hasBeginning(): Promise<boolean> {
     const { isLoaded, location, checkpoint } = this.table
-    return !isLoaded || (await this.#parts.store.head(deltaCommitKey(location, Math.max(0, checkpoint.version)))) !== null
+    const has = async (key: string): Promise<boolean> => (await this.#parts.store.head(key)) !== null
+    if (!isLoaded || (await has(deltaCommitKey(location, Math.max(0, checkpoint.version))))) return true
+    return checkpoint.version >= 0 && (await has(checkpointKey(location, checkpoint.version)))
   }
 
   #opened(): { readonly table: DeltaTable; readonly upkeep: TableUpkeep } {

@@ -4,11 +4,13 @@ import { test } from 'node:test'
 import { transactionLogOf } from '../../src/backup/transaction-log.ts'
 import { takeCut } from '../../storage/backup/cut.ts'
 import { appIds } from '../../storage/current/table-format.ts'
+import { TableLog } from '../../storage/current/table-log.ts'
+import { parseCommit } from '../../storage/delta/actions.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { patiently } from '../support/broker.ts'
 import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
-import { change, client, cluster, expectRows, kept, leader, post, produceAndUpsert, sql, upserted } from './maintained-tables.ts'
+import { change, client, clock, cluster, expectRows, kept, leader, post, produceAndUpsert, sql, upserted } from './maintained-tables.ts'
 
 const keysOf = async (name: string) => (await cluster.store.list(`current/${name}/`)).map(({ key }) => key)
 const insert = (id: number) => [change('c', id, id, { n: id })]
@@ -22,9 +24,9 @@ async function addRow(name: string, id: number): Promise<string> {
   })
 }
 
-async function createWithThreeRows(name: string): Promise<void> {
+async function createWithRows(name: string, ids = [1, 2, 3]): Promise<void> {
   await cluster.createTopic(name, leader!, 1, kept)
-  for (const id of [1, 2, 3]) await addRow(name, id)
+  for (const id of ids) await addRow(name, id)
 }
 
 async function keysInBackup(): Promise<string[]> {
@@ -35,24 +37,24 @@ async function keysInBackup(): Promise<string[]> {
 }
 
 test('a table is built again if its folder is deleted while a commit is on its way', async () => {
-  await createWithThreeRows('flying')
+  await createWithRows('flying')
   const before = new Set(await keysOf('flying'))
   leader!.store.rules = [{ prefix: 'current/flying/_delta_log/', operations: ['putIfAbsent'], delayMs: [1500, 1500] }]
   await client.produce('flying', 0, insert(4))
   await sql('FROM flying')
   await patiently('the file of the upsert', async () => (await keysOf('flying')).some(key => !before.has(key) && key.endsWith('.parquet')))
   await cluster.store.delete(await keysOf('flying'))
-  await leader!.engine.env.clock.sleep(2000)
+  await clock.sleep(2000)
   leader!.store.rules = []
   await client.produce('flying', 0, insert(5))
   await expectRows('flying', 'id', [[1], [2], [3], [4], [5]])
 })
 
 test('a table is built again if the deletion has missed the newest commit and its files', async () => {
-  await createWithThreeRows('missed')
-  const listed = await keysOf('missed')
+  await createWithRows('missed')
   const newest = await addRow('missed', 4)
-  await cluster.store.delete((await keysOf('missed')).filter(key => listed.includes(key) || (key.includes('_delta_log') && key !== newest)))
+  const added = parseCommit((await cluster.store.get(newest))!, newest).adds.map(({ path }) => `current/missed/${path}`)
+  await cluster.store.delete((await keysOf('missed')).filter(key => key !== newest && !added.includes(key)))
   assert.deepEqual(await sql('SELECT count(*) FROM current.missed'), { rows: [[4]], warnings: [] })
   const backedUp = await keysInBackup()
   assert.deepEqual(
@@ -63,21 +65,34 @@ test('a table is built again if the deletion has missed the newest commit and it
   await expectRows('missed', 'id', [[1], [2], [3], [4], [5]])
 })
 
-test('a log that has lost only its first commit is left alone, and continues when that is back', async () => {
-  await createWithThreeRows('damaged')
-  const first = deltaCommitKey('current/damaged', 0)
-  const bytes = (await cluster.store.get(first))!
-  await cluster.store.delete([first])
+test('a log that has lost all but its last commit is left alone beside older files, and continues when the others are back', async () => {
+  await createWithRows('damaged', [1])
+  const newest = await addRow('damaged', 2)
+  const lost = (await keysOf('damaged')).filter(key => key.includes('_delta_log') && key !== newest)
+  const bodies = await Promise.all(lost.map(key => cluster.store.get(key)))
+  await cluster.store.delete(lost)
   const left = await keysOf('damaged')
-  await client.produce('damaged', 0, insert(4))
+  await client.produce('damaged', 0, insert(3))
   const { status, error } = await post('/sql', { sql: 'FROM current.damaged' })
   assert.deepEqual([status, error], [503, 'a table cannot be read: current/damaged: the log has lost its beginning'])
-  await leader!.engine.env.clock.sleep(3000)
-  const now = await keysOf('damaged')
-  assert.deepEqual(
-    left.filter(key => !now.includes(key)),
-    [],
-  )
-  await cluster.store.putIfAbsent(first, [bytes])
-  await expectRows('damaged', 'id', [[1], [2], [3], [4]])
+  await clock.sleep(3000)
+  assert.deepEqual(await keysOf('damaged'), left)
+  for (const [at, key] of lost.entries()) await cluster.store.putIfAbsent(key, [bodies[at]!])
+  await expectRows('damaged', 'id', [[1], [2], [3]])
+})
+
+test('a log that begins with a checkpoint is not loaded anew at each read, even without the commit of that version', async () => {
+  await createWithRows('cleaned')
+  const [{ store }, { env }] = [cluster, leader!.engine]
+  const parts = { store, env, checkpoints: new InlineCheckpointEngine(), location: 'current/cleaned' }
+  const log = new TableLog({ ...parts, upkeep: { deletedFileRetentionMs: Infinity, onlySettled: false } })
+  await log.read()
+  await log.upkeep.checkpoint()
+  const commits = (await keysOf('cleaned')).filter(key => /_delta_log.*json$/.test(key))
+  await addRow('cleaned', 4)
+  const { table } = log
+  await log.read()
+  await store.delete(commits)
+  assert.notEqual(await log.read(), null)
+  assert.ok(log.table === table)
 })
