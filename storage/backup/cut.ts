@@ -4,7 +4,7 @@
  */
 import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
-import { strayCommitOrThrow } from '../current/stray-commit.ts'
+import { strayCommit } from '../current/stray-commit.ts'
 import { notesKeyOf } from '../current/table-format.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import type { Env } from '../env.ts'
@@ -246,7 +246,7 @@ async function readDerivedTables({ store, env, checkpoints }: CutSource, state: 
   await atOnce(TABLES_AT_ONCE, own, async topic => {
     const location = currentLocation(topic.location)!
     const table = await readTable(store, env.clock, location, checkpoints).catch(async (error: unknown) => {
-      await strayCommitOrThrow(store, location, error)
+      if ((await strayCommit(store, env.clock, location, error)) === null) throw error
       return null
     })
     if (table === null) return

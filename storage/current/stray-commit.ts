@@ -5,27 +5,25 @@
  */
 import { decodePath, logFileBytesLimit, parseCommit } from '../delta/actions.ts'
 import { DeltaError } from '../delta/errors.ts'
+import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, deltaLogPrefix, sharedFilesFolder } from '../paths.ts'
 
 const FILES_CHECKED = 1000
+/** Later, the vacuum may have deleted the files that the commit replaced, and a table that has only lost its other commits looks the same. */
+const AGE_MAX_MS = 300_000
 
-/**
- * For an error from reading a table: returns the key of its stray commit, or null if it has no log. Throws any other error again, and
- * StoreError.
- */
-export async function strayCommitOrThrow(store: ObjectStore, location: string, error: unknown): Promise<string | null> {
-  const kind = error instanceof DeltaError ? error.kind : null
-  if (kind === 'missing') return null
-  if (kind !== 'truncated') throw error
-  // The maintainer may delete the stray commit and begin a new table at any time, so the files are listed before the log.
-  const files = await store.list(`${location}/${sharedFilesFolder}/`, { limit: FILES_CHECKED })
+/** Returns the key of the stray commit that has caused an error in reading a table, or null if there is none. Throws StoreError. */
+export async function strayCommit(store: ObjectStore, clock: Clock, location: string, error: unknown): Promise<string | null> {
+  if (!(error instanceof DeltaError && error.kind === 'truncated')) return null
   const [left, more] = await store.list(deltaLogPrefix(location), { limit: 2 })
-  if (left === undefined || left.key === deltaCommitKey(location, 0)) return null
-  if (more !== undefined) throw error
+  // A new table may have been begun since the error.
+  if (left === undefined || more !== undefined || left.key === deltaCommitKey(location, 0)) return null
   const bytes = await store.get(left.key, logFileBytesLimit)
   if (bytes === null) return null
-  const added = new Set(parseCommit(bytes, left.key).adds.map(({ path }) => `${location}/${decodePath(path)}`))
-  if (files.some(({ key }) => !added.has(key))) throw error
-  return left.key
+  const { adds, commitInfo } = parseCommit(bytes, left.key)
+  if (clock.now() - (commitInfo?.timestamp ?? 0) > AGE_MAX_MS) return null
+  const added = new Set(adds.map(({ path }) => `${location}/${decodePath(path)}`))
+  const files = await store.list(`${location}/${sharedFilesFolder}/`, { limit: FILES_CHECKED })
+  return files.every(({ key }) => added.has(key)) ? left.key : null
 }

@@ -22,7 +22,7 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, notesPrefix } from '../paths.ts'
 import { allEnded } from '../tasks/all-ended.ts'
 import { isSameLog, noteLog } from './same-log.ts'
-import { strayCommitOrThrow } from './stray-commit.ts'
+import { strayCommit } from './stray-commit.ts'
 import { notesKeyOf } from './table-format.ts'
 
 export interface TableLogParts {
@@ -62,12 +62,13 @@ export class TableLog {
 
   /** Returns the newest version, or null if there is no table. */
   async read(): Promise<TableState | null> {
-    const { store, location, isReadOnly } = this.#parts
+    const { store, env, location, isReadOnly } = this.#parts
     if ((await allEnded([isSameLog(store, this.table), this.#hasBeginning()])).includes(false)) this.#open = this.#opened()
     try {
       await this.table.poll()
     } catch (error) {
-      const stray = await strayCommitOrThrow(store, location, error)
+      const stray = await strayCommit(store, env.clock, location, error)
+      if (stray === null && !(error instanceof DeltaError && error.kind === 'missing')) throw error
       if (stray !== null && isReadOnly !== true) await store.delete([stray])
       this.#open = this.#opened()
       return null

@@ -5,7 +5,7 @@
 import type { TablePlace as AttachedPlace } from '../attached/source-table.ts'
 import { currentTableOf } from '../current/location.ts'
 import { isSameLog, noteLog } from '../current/same-log.ts'
-import { strayCommitOrThrow } from '../current/stray-commit.ts'
+import { strayCommit } from '../current/stray-commit.ts'
 import { appIds, endsOf } from '../current/table-format.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { DeltaError } from '../delta/errors.ts'
@@ -105,13 +105,15 @@ export class FreshTables {
   openCurrent(topic: TopicRecord, isStaleOk = false): FreshTable | null {
     const location = isStaleOk ? currentLocation(topic.location) : currentTableOf(topic)
     if (location === null) return null
-    const { store } = this.#parts
+    const { store, engine } = this.#parts
     return tableAt({ store, location }, false, async () => {
       if (!(await isSameLog(store, this.#follow(location)))) this.#forget(location)
       const table = this.#follow(location)
       const state = await this.#read(topic, location, null).catch(async (error: unknown) => {
-        await strayCommitOrThrow(store, location, error)
-        throw missing(location)
+        if (!(error instanceof DeltaError && error.kind === 'truncated')) throw error
+        if ((await strayCommit(store, engine.env.clock, location, error)) !== null) throw missing(location)
+        // The maintainer may just have deleted a stray commit.
+        return await this.#read(topic, location, null)
       })
       if (table.isLoaded) await noteLog(store, table)
       return state

@@ -5,7 +5,7 @@ import { transactionLogOf } from '../../src/backup/transaction-log.ts'
 import { takeCut } from '../../storage/backup/cut.ts'
 import { appIds } from '../../storage/current/table-format.ts'
 import { TableLog } from '../../storage/current/table-log.ts'
-import { parseCommit } from '../../storage/delta/actions.ts'
+import { encodeCommit, parseCommit } from '../../storage/delta/actions.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { patiently } from '../support/broker.ts'
@@ -79,6 +79,21 @@ test('a log that has lost all but its last commit is left alone beside older fil
   assert.deepEqual(await keysOf('damaged'), left)
   for (const [at, key] of lost.entries()) await cluster.store.putIfAbsent(key, [bodies[at]!])
   await expectRows('damaged', 'id', [[1], [2], [3]])
+})
+
+test('a last commit that is old is left alone, since the vacuum may have deleted the older files', async () => {
+  await createWithRows('idle')
+  const newest = await addRow('idle', 4)
+  const commit = parseCommit((await cluster.store.get(newest))!, newest)
+  const added = commit.adds.map(({ path }) => `current/idle/${path}`)
+  await cluster.store.put(newest, [encodeCommit({ ...commit, commitInfo: { ...commit.commitInfo, timestamp: Date.now() - 600_000 } })])
+  await cluster.store.delete((await keysOf('idle')).filter(key => key !== newest && !added.includes(key)))
+  await client.produce('idle', 0, insert(5))
+  assert.equal((await post('/sql', { sql: 'FROM current.idle' })).status, 503)
+  await clock.sleep(3000)
+  assert.deepEqual(await keysOf('idle'), [newest, ...added])
+  await cluster.store.delete(await keysOf('idle'))
+  await expectRows('idle', 'id', [[1], [2], [3], [4], [5]])
 })
 
 test('a log that begins with a checkpoint is not loaded anew at each read, even without the commit of that version', async () => {
