@@ -1,13 +1,5 @@
 /** The check of `bayou doctor --store` that lists the derived topics which this release would stop, because their results would change. */
-import { lossesOf } from '../../storage/current/losses.ts'
-import { ThreadedCheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
-import { DeltaError } from '../../storage/delta/errors.ts'
-import { loadTable, withoutColumnStats } from '../../storage/delta/load.ts'
-import { stateOf } from '../../storage/delta/table-state.ts'
 import { isDerived } from '../../storage/journal/derivations.ts'
-import type { TopicRecord } from '../../storage/journal/entries.ts'
-import type { JournalState } from '../../storage/journal/state.ts'
-import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { layoutOf } from '../../storage/schemas/formats/layouts.ts'
 import { Refusal } from '../../storage/schemas/refusal.ts'
 import { SchemaLog } from '../../storage/schemas/schema-log.ts'
@@ -16,6 +8,8 @@ import { defaultConfig } from '../config/settings.ts'
 import { UpsertProcess } from '../current/upsert-process.ts'
 import { ok, orFine } from '../doctor/finding.ts'
 import type { Finding } from '../doctor/finding.ts'
+import { trimmedTopics } from '../doctor/lanes.ts'
+import type { Lanes } from '../doctor/lanes.ts'
 import { filtersStates, unknownKeys } from '../http/api/derived/deletes.ts'
 import { realEnv } from '../runtime/real-env.ts'
 import { isCurrent, planOf } from '../sql/derive/plan.ts'
@@ -24,13 +18,13 @@ import { upgraded } from '../sql/derive/upgrade.ts'
 const id = 'derived.upgrade'
 
 /** Throws StoreError and SqlError. */
-export async function checkPlans({ topics }: JournalState, store: ObjectStore): Promise<Finding[]> {
-  const earlier = [...topics.values()].filter(isDerived).filter(({ derivation }) => !isCurrent(planOf(derivation)))
+export async function checkPlans(lanes: Lanes): Promise<Finding[]> {
+  const earlier = [...lanes.journal.state.topics.values()].filter(isDerived).filter(({ derivation }) => !isCurrent(planOf(derivation)))
   if (earlier.length === 0) return []
-  const log = new SchemaLog(store, realEnv, { isReadOnly: true, warn: () => undefined })
+  const trimmed = await trimmedTopics(lanes, earlier)
+  const log = new SchemaLog(lanes.store, realEnv, { isReadOnly: true, warn: () => undefined })
   // A scratch folder that stays is deleted by the next broker on this machine.
   const duckdb = new UpsertProcess(defaultConfig(), realEnv.clock, () => undefined)
-  const checkpoints = new ThreadedCheckpointEngine(realEnv.clock)
   const findings: Finding[] = []
   try {
     const registry = await log.current()
@@ -54,7 +48,7 @@ export async function checkPlans({ topics }: JournalState, store: ObjectStore): 
       if (typeof outcome === 'string') {
         const unless = outcome.includes('AT TIME ZONE') ? " It goes on if the source's newest records have a zone there." : ''
         warn(`This release stops the derived topic: ${outcome}.${unless}`, `No record is lost. If it stops ${again}`)
-      } else if (!plan.rules && filtersStates(outcome, topic, defaultConfig()) && (await hasLostRows(topic, store, checkpoints)))
+      } else if (!plan.rules && filtersStates(outcome, topic, defaultConfig()) && trimmed.has(topic.id))
         warn(
           `This release stops the derived topic: ${unknownKeys}.`,
           `No record is lost. After the upgrade, go on so with bayou derive resume ${name}, or hide the keys with bayou derive alter ${name}`,
@@ -64,18 +58,7 @@ export async function checkPlans({ topics }: JournalState, store: ObjectStore): 
     }
   } finally {
     log.close()
-    await Promise.all([duckdb.close(), checkpoints.close()])
+    await duckdb.close()
   }
   return orFine(findings, ok(id, 'derived topics', 'All derived topics keep their results with this release.'))
-}
-
-/** Another check reports a log that cannot be read. */
-async function hasLostRows(topic: TopicRecord, store: ObjectStore, checkpoints: ThreadedCheckpointEngine): Promise<boolean> {
-  try {
-    const { snapshot } = await loadTable(store, realEnv.clock, topic.location, checkpoints, withoutColumnStats)
-    return lossesOf(stateOf({ location: topic.location, snapshot }), topic, new Map()).includes('retention or DeleteRecords')
-  } catch (error) {
-    if (error instanceof DeltaError) return false
-    throw error
-  }
 }

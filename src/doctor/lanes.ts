@@ -32,11 +32,14 @@ const BYTES_AT_ONCE = 32 * 1024 * 1024
 const advice =
   'Restore the object from a backup or an older object version. Otherwise these records, and no others, are lost when the next leader takes over. A leader that is still running may yet flush them to the table.'
 
-export interface LaneCheck {
+export interface Lanes {
   /** A view of the store that routes the keys of lanes to their lane stores. */
   readonly store: ObjectStore
   readonly env: Env
   readonly journal: Journal
+}
+
+export interface LaneCheck extends Lanes {
   /** Loads the current snapshot of a table; null if it cannot be read. */
   readonly load: (location: string) => Promise<SnapshotView | null>
   /** The end offsets of the tables, by topic and partition, read before the lanes. A table that cannot be read is left out. */
@@ -64,7 +67,7 @@ interface Loss {
  */
 export type LaneEnds = Map<ShardId, Map<number, number>>
 
-async function recovered({ store, env, journal }: LaneCheck, topics: readonly TopicRecord[]): Promise<readonly RecoveredState[]> {
+async function recovered({ store, env, journal }: Lanes, topics: readonly TopicRecord[]): Promise<readonly RecoveredState[]> {
   const endOf = (lane: LaneId): Promise<number> => findLaneEnd(store, lane, endOfSkips(skipsOf(journal.state, lane)))
   const fence = async (lane: LaneId): Promise<LaneEnd> => ({ fenceSeq: await endOf(lane) })
   const reader = { store, env, journal, incarnation: 0, offers: new MoveOffers(journal, 0), isReadOnly: true, fence, endOf }
@@ -76,6 +79,13 @@ async function recovered({ store, env, journal }: LaneCheck, topics: readonly To
 export async function* unflushedBatches(check: LaneCheck, topic: TopicRecord): AsyncGenerator<Uint8Array, void> {
   const batches = (await recovered(check, [topic])).flatMap(partitionsOf).flatMap(partition => partition.batches)
   for await (const [, read] of readAll(check.store, batches)) if (!('reason' in read)) yield read
+}
+
+/** Those of `topics` whose log start has moved. Their tables show that later, and never if they keep a history. Throws StoreError. */
+export async function trimmedTopics(lanes: Lanes, topics: readonly TopicRecord[]): Promise<Set<TopicId>> {
+  const partitions = (await recovered(lanes, topics)).flatMap(partitionsOf)
+  const shards = new Set(partitions.filter(({ logStart }) => logStart > 0).map(({ shardId }) => shardId))
+  return new Set(topics.filter(topic => shardIdsOf(topic).some(shardId => shards.has(shardId))).map(topic => topic.id))
 }
 
 /** Throws StoreError. */

@@ -23,6 +23,7 @@ import { ok, orFine, ordered, sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
 import { checkLaneStores } from './lane-stores.ts'
 import { remakeAdvice } from './lanes.ts'
+import type { Lanes } from './lanes.ts'
 import { checkSchemas } from './schemas.ts'
 import { checkContract } from './store-contract.ts'
 import { checkStore, storeFailure } from './store.ts'
@@ -35,7 +36,7 @@ export interface StoreExamination extends OpenStoreOptions {
   /** `verify` also reads every object, and `repair` gives up lost data files and entries of the schema registry. */
   readonly files?: 'verify' | 'repair' | undefined
   /** Checks the queries of derived topics, for which it needs DuckDB. */
-  readonly checkPlans?: (state: JournalState, store: ObjectStore) => Promise<Finding[]>
+  readonly checkPlans?: (lanes: Lanes) => Promise<Finding[]>
 }
 
 /** `onProgress` gets a text for each step. */
@@ -62,12 +63,14 @@ export async function examineStore(
       if (findings.some(({ id, severity }) => id === 'store.journal' && severity === 'ok')) {
         findings.push(...(await checkLaneStores(store, url, env, options)))
         const has = (failed: string): boolean => findings.some(({ id }) => id === failed)
-        const how = { env, withRepair: options.files === 'repair', areSchemasReadable: !has('store.schemas'), onProgress }
-        if (options.files !== undefined && !has('store.lanes'))
-          for (const finding of await withLanes(store, url, env, options, (lanes, journal) =>
-            verifyStore({ ...how, store: lanes, journal }),
-          ))
-            findings.push(finding)
+        const { files, checkPlans } = options
+        const how = { env, withRepair: files === 'repair', areSchemasReadable: !has('store.schemas'), onProgress }
+        if (!has('store.lanes'))
+          await withLanes(store, url, env, options, async (lanes, journal) => {
+            const check = { ...how, store: lanes, journal }
+            if (checkPlans !== undefined && how.areSchemasReadable) findings.push(...(await checkPlans(check)))
+            if (files !== undefined) for (const finding of await verifyStore(check)) findings.push(finding)
+          })
       }
     }
   } catch (error) {
@@ -83,7 +86,7 @@ async function checkContent(
   store: ObjectStore,
   env: Env,
   onProgress: (text: string) => void,
-  { files, checkPlans }: StoreExamination,
+  { files }: StoreExamination,
 ): Promise<Finding[]> {
   const [id, subject] = ['store.journal', 'store']
   if ((await store.list(journalPrefix, { limit: 1 })).length === 0)
@@ -108,8 +111,7 @@ async function checkContent(
   const message = `The journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
   const own = [...storedTopics(state)].filter(topic => !isAttached(topic))
   const ofSchemas = await checkSchemas(store, env, files === 'repair')
-  const ofPlans = ofSchemas.length > 0 ? undefined : await checkPlans?.(state, store)
-  return [ok(id, subject, message), ...ofSchemas, ...(ofPlans ?? []), ...(await checkLogs(own, store, env, onProgress))]
+  return [ok(id, subject, message), ...ofSchemas, ...(await checkLogs(own, store, env, onProgress))]
 }
 
 async function checkLogs(

@@ -21,6 +21,11 @@ const queries = {
 /** A new query cannot use a part in both forms, but a stored one goes on. */
 const refusedNow = { 'SELECT hex(child) AS bytes, child.id FROM t': { bytes: '0802', id: 2 } }
 
+async function listed(store: string): Promise<string[]> {
+  const { findings } = JSON.parse(await output({}, `doctor --store ${store} --json`))
+  return findings.flatMap(({ id, subject }) => (id === 'derived.upgrade' ? subject : [])).sort()
+}
+
 test('derived topics keep their rows through an upgrade and a rollback', async t => {
   const store = await freshStore()
   t.after(() => removeStore(store))
@@ -56,19 +61,17 @@ test('a filter whose first rows are gone cannot hide the keys that it rejects, s
     await api.call('POST /topics', { name: 'accounts', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
     for (const key of ['ada', 'bob']) await send(api, 'accounts', [{ tenant: 'a' }], { key })
     for (const name of names) {
-      const configs = { 'cleanup.policy': 'compact,delete' }
+      // The table of one topic keeps the rows that the topic has lost, as every table does for a moment.
+      const configs = { 'cleanup.policy': 'compact,delete', ...(name === 'altered' && { 'bayou.table.retention.ms': '-1' }) }
       await api.call('POST /derived-topics', { name, sql: "SELECT * FROM accounts WHERE tenant = 'a'", configs })
       await caughtUp(api, name)
       if (name !== 'whole') await api.call('DELETE /topics/:topic/records', { topic: name, before: 1 })
     }
+    assert.deepEqual(await listed(store), ['topic altered', 'topic resumed'], 'while the broker runs')
   } finally {
     await old.stop()
   }
-  const { findings } = JSON.parse(await output({}, `doctor --store ${store} --json`))
-  assert.deepEqual(findings.flatMap(({ id, subject }) => (id === 'derived.upgrade' ? subject : [])).sort(), [
-    'topic altered',
-    'topic resumed',
-  ])
+  assert.deepEqual(await listed(store), ['topic altered', 'topic resumed'])
 
   const broker = await startTestBroker({ store, args })
   try {
@@ -115,11 +118,7 @@ test('a topic that has shifted a local time the wrong way is listed by the docto
   } finally {
     await old.stop()
   }
-  const listed = async () => {
-    const { findings } = JSON.parse(await output({}, `doctor --store ${store} --json`))
-    return findings.flatMap(({ id, subject }) => (id === 'derived.upgrade' ? subject : []))
-  }
-  assert.deepEqual(await listed(), ['topic debezium_bare', 'topic zoned_bare'])
+  assert.deepEqual(await listed(store), ['topic debezium_bare', 'topic zoned_bare'])
 
   const broker = await startTestBroker({ store, args })
   try {
@@ -135,7 +134,7 @@ test('a topic that has shifted a local time the wrong way is listed by the docto
         assert.deepEqual(await consumed(broker, `${source}_${name}`), rows, `${source}_${name}`)
       }
     }
-    assert.deepEqual(await listed(), [])
+    assert.deepEqual(await listed(store), [])
   } finally {
     await broker.stop()
   }
