@@ -3,11 +3,13 @@
  * way, and perhaps its data files. Such a *stray commit* is no table. A folder that has kept more than that is damaged, and is left alone,
  * so that it can be restored.
  */
-import { decodePath, logFileBytesLimit, parseCommit } from '../delta/actions.ts'
 import { DeltaError } from '../delta/errors.ts'
+import { readCommit } from '../delta/load.ts'
+import { parseLogFile } from '../delta/log-files.ts'
+import { dataFileKey } from '../delta/snapshot.ts'
 import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { deltaCommitKey, deltaLogPrefix, sharedFilesFolder } from '../paths.ts'
+import { deltaLogPrefix, sharedFilesFolder } from '../paths.ts'
 
 const FILES_CHECKED = 1000
 /** Later, the vacuum may have deleted the files that the commit replaced, and a table that has only lost its other commits looks the same. */
@@ -17,13 +19,12 @@ const AGE_MAX_MS = 300_000
 export async function strayCommit(store: ObjectStore, clock: Clock, location: string, error: unknown): Promise<string | null> {
   if (!(error instanceof DeltaError && error.kind === 'truncated')) return null
   const [left, more] = await store.list(deltaLogPrefix(location), { limit: 2 })
+  const lone = left === undefined || more !== undefined ? null : parseLogFile(deltaLogPrefix(location), left)
   // A new table may have been begun since the error.
-  if (left === undefined || more !== undefined || left.key === deltaCommitKey(location, 0)) return null
-  const bytes = await store.get(left.key, logFileBytesLimit)
-  if (bytes === null) return null
-  const { adds, commitInfo } = parseCommit(bytes, left.key)
-  if (clock.now() - (commitInfo?.timestamp ?? 0) > AGE_MAX_MS) return null
-  const added = new Set(adds.map(({ path }) => `${location}/${decodePath(path)}`))
+  if (lone?.kind !== 'commit' || lone.version === 0) return null
+  const commit = await readCommit(store, location, lone.version, clock)
+  if (commit === null || clock.now() - (commit.commitInfo?.timestamp ?? 0) > AGE_MAX_MS) return null
+  const added = new Set(commit.adds.map(file => dataFileKey(location, file)))
   const files = await store.list(`${location}/${sharedFilesFolder}/`, { limit: FILES_CHECKED })
-  return files.every(({ key }) => added.has(key)) ? left.key : null
+  return files.every(({ key }) => added.has(key)) ? lone.key : null
 }

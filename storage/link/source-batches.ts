@@ -48,3 +48,12 @@ export function* sourceBatches({ records, aborted }: Fetched): Generator<SourceB
     yield { bytes, baseOffset, endOffset, kind }
   }
 }
+
+/** The batches before the first unreadable one. The copy takes the same ones, and reports the error. */
+export function* readableBatches(fetched: Fetched): Generator<SourceBatch, void, void> {
+  try {
+    yield* sourceBatches(fetched)
+  } catch (error) {
+    if (!(error instanceof UnreadableError)) throw error
+  }
+}

@@ -5,7 +5,7 @@
 import { KafkaError } from '../../../protocol/errors.ts'
 import { OffsetForLeaderEpoch } from '../../../protocol/messages/23-offset-for-leader-epoch.ts'
 import { partitionLeaderEpoch } from '../../../protocol/records/batch.ts'
-import { UnreadableError, sourceBatches } from '../../../storage/link/source-batches.ts'
+import { readableBatches } from '../../../storage/link/source-batches.ts'
 import type { Fetched } from '../../../storage/link/source-batches.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { Offset } from '../../../storage/types.ts'
@@ -21,12 +21,7 @@ const RETRY_MS = 1000
 export function hasNewEpoch(context: LinkContext, partition: MirrorPartition, fetched: Fetched): boolean {
   const { log, keepsRows, route } = partition
   if ((log.config.compaction === undefined && !keepsRows) || route?.topicId === undefined) return false
-  try {
-    for (const { bytes } of sourceBatches(fetched)) partition.seenEpoch = Math.max(partition.seenEpoch, partitionLeaderEpoch(bytes, 0))
-  } catch (error) {
-    // The copy takes the batches before the unreadable one, and reports the error.
-    if (!(error instanceof UnreadableError)) throw error
-  }
+  for (const { bytes } of readableBatches(fetched)) partition.seenEpoch = Math.max(partition.seenEpoch, partitionLeaderEpoch(bytes, 0))
   return partition.seenEpoch > storedEpoch(context, partition)
 }
 

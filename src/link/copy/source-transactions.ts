@@ -3,7 +3,7 @@
  * after a forced promotion, can contain only part of a transaction. SQL queries and the promotion warn of that.
  */
 import { attributes, isTransactional } from '../../../protocol/records/batch.ts'
-import { UnreadableError, sourceBatches } from '../../../storage/link/source-batches.ts'
+import { readableBatches } from '../../../storage/link/source-batches.ts'
 import type { Fetched } from '../../../storage/link/source-batches.ts'
 import { mirrorAmended, mirrorsAmong } from '../mirror-changes.ts'
 import type { LinkContext } from '../parts.ts'
@@ -25,11 +25,5 @@ export function noteTransactions({ journal, scope }: LinkContext, { shard }: Mir
 }
 
 function hasTransaction(fetched: Fetched): boolean {
-  try {
-    return sourceBatches(fetched).some(({ bytes, kind }) => kind === 'committed' && isTransactional(attributes(bytes, 0)))
-  } catch (error) {
-    // The copy that follows takes the batches before the unreadable one, and reports the error.
-    if (error instanceof UnreadableError) return false
-    throw error
-  }
+  return readableBatches(fetched).some(({ bytes, kind }) => kind === 'committed' && isTransactional(attributes(bytes, 0)))
 }
