@@ -4,7 +4,7 @@
  * partition continues after the highest offset that it may have had.
  */
 import { atOnce } from '../tasks/at-once.ts'
-import { flushAppId } from '../delta/app-ids.ts'
+import { flushAppId, logStartAppId } from '../delta/app-ids.ts'
 import { settledEnd } from '../flush/table-position.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import type { Offset } from '../types.ts'
@@ -49,8 +49,8 @@ export class LostOffsets {
   }
 
   /**
-   * Skips offsets in all partitions whose end is not known. Must be called after all batches were replayed, and before a checkpoint is
-   * written.
+   * Skips offsets in all partitions whose end is not known, and takes the log starts that the tables have noted. Must be called after all
+   * batches were replayed, and before a checkpoint is written.
    */
   async skip(shards: Iterable<LedShard>): Promise<void> {
     let partitions = 0
@@ -61,7 +61,11 @@ export class LostOffsets {
       })
       for (let { first: partition } = shard.partitions; partition < shard.partitions.end; partition++) {
         const log = shard.partition(partition)!
-        if (isReadable) log.skipTo(Math.max(flushedEnd(shard, log), settledEnd(shard, log)))
+        if (isReadable) {
+          const start = shard.table.snapshot.txn(logStartAppId(shard.topicId, partition)) ?? 0
+          log.skipTo(Math.max(start, flushedEnd(shard, log), settledEnd(shard, log)))
+          log.moveLogStart(start)
+        }
         if (this.#certain.has(log)) continue
         log.skipTo(log.durableEnd + LOST_OFFSETS_MAX)
         partitions++

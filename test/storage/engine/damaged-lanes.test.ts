@@ -136,6 +136,20 @@ simulated('without any lane, everything that is in tables is served, and offsets
   assert.deepEqual(offsetsOf(await read(second.log(topic), 2 + LOST_OFFSETS_MAX)), [2 + LOST_OFFSETS_MAX])
 })
 
+simulated('without any lane, a partition begins where its table has noted the last deletion', async (env, store) => {
+  const { broker: first, kill } = await mortal(env, store, { flushIntervalMs: 50 })
+  const topic = await first.createTopic('orders', 2)
+  for (const partition of [0, 1]) await segments(first, topic, ['a', 'b', 'c'], partition)
+  await first.flushed(topic, 1)
+  assert.equal((await first.engine.deleteRecords(topic, 0, 2)).kind, 'deleted')
+  await env.clock.sleep(60_000)
+  kill()
+  await store.delete(await keysOf(store, 'lanes/'))
+  const second = await TestBroker.start(env, store, never)
+  assert.deepEqual([second.log(topic).logStartOffset, second.log(topic, 1).logStartOffset], [2, 0])
+  assert.deepEqual(offsetsOf(await read(second.log(topic), 2)), [2])
+})
+
 simulated('with an older copy of the lanes, everything that is in tables is served, and offsets go on behind it', async (env, store) => {
   const { broker: first, kill } = await mortal(env, store, { flushIntervalMs: 20 })
   const topic = await first.createTopic('orders')
