@@ -21,11 +21,11 @@ const id = 'derived.upgrade'
 export async function checkPlans(lanes: Lanes): Promise<Finding[]> {
   const earlier = [...lanes.journal.state.topics.values()].filter(isDerived).filter(({ derivation }) => !isCurrent(planOf(derivation)))
   if (earlier.length === 0) return []
-  const trimmed = await trimmedTopics(lanes, earlier)
+  const { trimmed, losses } = await trimmedTopics(lanes, earlier)
   const log = new SchemaLog(lanes.store, realEnv, { isReadOnly: true, warn: () => undefined })
   // A scratch folder that stays is deleted by the next broker on this machine.
   const duckdb = new UpsertProcess(defaultConfig(), realEnv.clock, () => undefined)
-  const findings: Finding[] = []
+  const findings: Finding[] = [...losses]
   try {
     const registry = await log.current()
     const schemaOf = (schemaId: number): KnownSchema => {
@@ -48,7 +48,7 @@ export async function checkPlans(lanes: Lanes): Promise<Finding[]> {
       if (typeof outcome === 'string') {
         const unless = outcome.includes('AT TIME ZONE') ? " It goes on if the source's newest records have a zone there." : ''
         warn(`This release stops the derived topic: ${outcome}.${unless}`, `No record is lost. If it stops ${again}`)
-      } else if (!plan.rules && filtersStates(outcome, topic, defaultConfig()) && trimmed.has(topic.id))
+      } else if (!plan.rules && filtersStates(outcome, topic, defaultConfig()) && trimmed.includes(topic))
         warn(
           `This release stops the derived topic: ${unknownKeys}.`,
           `No record is lost. After the upgrade, go on so with bayou derive resume ${name}, or hide the keys with bayou derive alter ${name}`,

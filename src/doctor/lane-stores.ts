@@ -21,6 +21,7 @@ export async function checkLaneStores(main: ObjectStore, url: string, env: Env, 
   } catch (error) {
     if (!(error instanceof LaneStoreError)) throw error
     const message = sentence(`A broker would fail to start: ${error.message}`)
-    return [{ id: 'store.lanes', severity: 'error', subject: 'lane store', message, advice: 'See docs/STORES.md.' }]
+    const advice = 'See docs/STORES.md. Derived topics and the objects in the stores are checked only once this is fixed.'
+    return [{ id: 'store.lanes', severity: 'error', subject: 'lane store', message, advice }]
   }
 }

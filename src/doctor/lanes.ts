@@ -81,11 +81,17 @@ export async function* unflushedBatches(check: LaneCheck, topic: TopicRecord): A
   for await (const [, read] of readAll(check.store, batches)) if (!('reason' in read)) yield read
 }
 
-/** Those of `topics` whose log start has moved. Their tables show that later, and never if they keep a history. Throws StoreError. */
-export async function trimmedTopics(lanes: Lanes, topics: readonly TopicRecord[]): Promise<Set<TopicId>> {
-  const partitions = (await recovered(lanes, topics)).flatMap(partitionsOf)
-  const shards = new Set(partitions.filter(({ logStart }) => logStart > 0).map(({ shardId }) => shardId))
-  return new Set(topics.filter(topic => shardIdsOf(topic).some(shardId => shards.has(shardId))).map(topic => topic.id))
+/**
+ * Returns those of `topics` whose log start has moved. Their tables show that later, and never if they keep a history. `losses` name the
+ * lost objects that may hide further ones. Throws StoreError.
+ */
+export async function trimmedTopics(lanes: Lanes, topics: readonly TopicRecord[]): Promise<{ trimmed: TopicRecord[]; losses: Finding[] }> {
+  const states = await recovered(lanes, topics)
+  const shards = new Set(states.flatMap(partitionsOf).flatMap(({ shardId, logStart }) => (logStart > 0 ? shardId : [])))
+  return {
+    trimmed: topics.filter(topic => shardIdsOf(topic).some(shardId => shards.has(shardId))),
+    losses: states.flatMap(({ lost }) => lost.map(findingOf)),
+  }
 }
 
 /** Throws StoreError. */

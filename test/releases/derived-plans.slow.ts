@@ -1,6 +1,10 @@
 /** The previous release runs the plans of derived topics that this one stores, and this one runs those of the previous release. */
 import assert from 'node:assert/strict'
+import { cp, rm } from 'node:fs/promises'
 import { test } from 'node:test'
+import { checkPlans } from '../../src/cli/doctor-plans.ts'
+import { examineStore } from '../../src/doctor/without-broker.ts'
+import { realEnv } from '../../src/runtime/real-env.ts'
 import { apiAt } from '../admin/support.ts'
 import { output } from '../cli/support.ts'
 import { caughtUp, consumed, create, send, stopped } from '../derive/support.ts'
@@ -72,6 +76,14 @@ test('a filter whose first rows are gone cannot hide the keys that it rejects, s
     await old.stop()
   }
   assert.deepEqual(await listed(store), ['topic altered', 'topic resumed'])
+
+  const damaged = await freshStore()
+  t.after(() => removeStore(damaged))
+  await cp(store, damaged, { recursive: true })
+  await rm(`${damaged}/lanes`, { recursive: true })
+  const findings = await examineStore(damaged, realEnv, () => undefined, { checkPlans })
+  const verdicts = findings.filter(({ id }) => ['derived.upgrade', 'lane.object'].includes(id)).map(({ severity }) => severity)
+  assert.deepEqual(new Set(verdicts), new Set(['error']), 'without the log starts, the doctor cannot say that all is well')
 
   const broker = await startTestBroker({ store, args })
   try {
