@@ -49,7 +49,7 @@ export class LostOffsets {
   }
 
   /**
-   * Skips offsets in all partitions whose end is not known, and takes the log starts that the tables have noted. Must be called after all
+   * Skips offsets in all partitions whose end is not known, and takes the log starts from the tables. Must be called after all
    * batches were replayed, and before a checkpoint is written.
    */
   async skip(shards: Iterable<LedShard>): Promise<void> {
@@ -62,9 +62,8 @@ export class LostOffsets {
       for (let { first: partition } = shard.partitions; partition < shard.partitions.end; partition++) {
         const log = shard.partition(partition)!
         if (isReadable) {
-          const start = shard.table.snapshot.txn(logStartAppId(shard.topicId, partition)) ?? 0
-          log.skipTo(Math.max(start, flushedEnd(shard, log), settledEnd(shard, log)))
-          log.moveLogStart(start)
+          log.skipTo(Math.max(flushedEnd(shard, log), settledEnd(shard, log)))
+          log.moveLogStart(tableStart(shard, log))
         }
         if (this.#certain.has(log)) continue
         log.skipTo(log.durableEnd + LOST_OFFSETS_MAX)
@@ -74,6 +73,13 @@ export class LostOffsets {
     if (partitions > 0)
       this.#warn('offsets are skipped, so that those of lost records are not assigned again', { partitions, offsets: LOST_OFFSETS_MAX })
   }
+}
+
+/** The log start that the table has noted, but not beyond its first row: an unnoticed loss may have let offsets be assigned again. */
+function tableStart(shard: LedShard, log: StoredPartitionLog): Offset {
+  const { snapshot } = shard.table
+  const noted = snapshot.txn(logStartAppId(shard.topicId, log.partition)) ?? 0
+  return Math.min(noted, snapshot.files(log.partition)[0]?.first ?? flushedEnd(shard, log))
 }
 
 function flushedEnd(shard: LedShard, { partition }: StoredPartitionLog): Offset {

@@ -150,6 +150,38 @@ simulated('without any lane, a partition begins where its table has noted the la
   assert.deepEqual(offsetsOf(await read(second.log(topic), 2)), [2])
 })
 
+simulated('a noted deletion hides no rows whose offsets were assigned again after an unnoticed loss', async (env, store) => {
+  const often = { flushIntervalMs: 20 }
+  const first = await mortal(env, store, often)
+  const topic = await first.broker.createTopic('orders')
+  await segments(first.broker, topic, ['a', 'b', 'c'])
+  await env.clock.sleep(60_000)
+  first.kill()
+
+  const second = await mortal(env, store)
+  await env.clock.sleep(60_000)
+  const old = new Map<string, Uint8Array>()
+  for (const at of await keysOf(store, 'lanes/')) old.set(at, (await store.get(at))!)
+  // The open transaction keeps the later records out of the table.
+  second.broker
+    .log(topic)
+    .append(batchOf(['t'], { producerId: 7, producerEpoch: 0, baseSequence: 0, transactional: true }), { origin: 'client' })
+  await segments(second.broker, topic, ['e', 'f', 'g', 'h'])
+  assert.equal((await second.broker.engine.deleteRecords(topic, 0, 8)).kind, 'deleted')
+  await env.clock.sleep(3000)
+  second.kill()
+  await store.delete(await keysOf(store, 'lanes/'))
+  for (const [at, bytes] of old) await store.put(at, [bytes])
+
+  const third = await mortal(env, store, often)
+  await segments(third.broker, topic, ['x', 'y'])
+  await env.clock.sleep(60_000)
+  third.kill()
+  await store.delete(await keysOf(store, 'lanes/'))
+  const fourth = await TestBroker.start(env, store, never)
+  assert.deepEqual(offsetsOf(await read(fourth.log(topic), 3)), [3, 4])
+})
+
 simulated('with an older copy of the lanes, everything that is in tables is served, and offsets go on behind it', async (env, store) => {
   const { broker: first, kill } = await mortal(env, store, { flushIntervalMs: 20 })
   const topic = await first.createTopic('orders')
