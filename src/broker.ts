@@ -197,7 +197,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     rejoin: cuts => fatal.resolve(new NetworkHealedError(cuts)),
     earlierCuts: parts.earlierCuts ?? 0,
   })
-  const derived = new DerivedTopics({ broker, dispatcher })
+  const derived = new DerivedTopics({ broker, dispatcher }, reader)
   watchClusterGauges(metrics, engine, journal)
   metrics.watch({ unserved: () => unserved().length })
   metrics.watch({

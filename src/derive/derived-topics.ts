@@ -3,6 +3,7 @@
  * that works in *steps*: each fetches source records, evaluates the topic's query on them, and commits the result.
  */
 import { Counter } from 'prom-client'
+import type { FreshTables } from '../../storage/engine/fresh-tables.ts'
 import { isDerived } from '../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { shardIdsOf } from '../../storage/journal/shards.ts'
@@ -32,7 +33,7 @@ export class DerivedTopics {
   readonly #running = new Map<TopicId, Running>()
   #derived: { readonly of: JournalState['topics'] | null; readonly topics: readonly TopicRecord[] } = { of: null, topics: [] }
 
-  constructor({ broker, dispatcher }: LocalParts) {
+  constructor({ broker, dispatcher }: LocalParts, tables: FreshTables) {
     const { config, env, log, metrics } = broker
     const processes = new StepProcesses(config, env.clock, err => log.warn({ err }, 'a scratch folder of SQL could not be deleted'))
     const counter = (name: string, help: string): Counter => new Counter({ name, help, registers: [metrics.registry] })
@@ -42,7 +43,7 @@ export class DerivedTopics {
       read.inc(records)
       failures.inc(failed)
     }
-    this.#parts = { broker, dispatcher, processes, counted }
+    this.#parts = { broker, dispatcher, tables, processes, counted }
     this.#scope = new Scope(env.clock)
     const isHalted = (topic: TopicRecord): boolean =>
       topic.derivation!.state === 'stopped' || (this.#running.get(topic.id)?.follower.supervisor.trouble ?? null) !== null

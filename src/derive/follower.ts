@@ -22,6 +22,7 @@ import type { Evaluated, FetchedPart, RunJob } from '../sql/derive/evaluator.ts'
 import { isCurrent, keepsPartitions, planFormat, planOf, planText } from '../sql/derive/plan.ts'
 import type { Plan, SourceShape } from '../sql/derive/plan.ts'
 import { SqlError } from '../sql/errors.ts'
+import type { FreshTables } from '../../storage/engine/fresh-tables.ts'
 import { StopError, Supervisor } from '../../storage/tasks/supervisor.ts'
 import type { Patience, Supervised } from '../../storage/tasks/supervisor.ts'
 import { errorBatches } from './error-entries.ts'
@@ -35,6 +36,7 @@ import type { StepWrites } from './step-writer.ts'
 import { upgrade } from './upgrades.ts'
 
 export interface FollowerParts extends LocalParts {
+  readonly tables: FreshTables
   readonly processes: StepProcesses
   /** Called with the counts of source records and of failed records in each committed step. */
   readonly counted: (records: number, failed: number) => void
@@ -204,7 +206,7 @@ export class Follower implements Supervised {
 
   async #loadKeys(plan: Plan, own: Asking): Promise<void> {
     const { name } = this.#topic
-    this.#keys = await RowKeys.load(this.#parts.broker, own, this.#topic)
+    this.#keys = await RowKeys.load(this.#parts.broker, this.#parts.tables, own, this.#topic)
     if (this.#keys.isComplete) return
     if (plan.rules !== undefined) return await this.#noteDroppedDeletes(plan)
     throw new NotedStopError(

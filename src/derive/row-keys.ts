@@ -4,6 +4,8 @@
  */
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../protocol/records/record.ts'
+import { notedStartOf } from '../../storage/current/losses.ts'
+import type { FreshTables } from '../../storage/engine/fresh-tables.ts'
 import { listReceipts } from '../../storage/erasure/documents.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { jsonOrUndefined } from '../../storage/json/json-or-undefined.ts'
@@ -54,17 +56,20 @@ export class RowKeys {
     this.#savedMs = asking.clock.monotonic()
   }
 
-  /** The topic must have no open transaction. Throws ApiError, StoreError and StopError. */
-  static async load(broker: Broker, asking: Asking, topic: TopicRecord): Promise<RowKeys> {
+  /** The topic must have no open transaction. Throws ApiError, StoreError, DeltaError and StopError. */
+  static async load(broker: Broker, tables: FreshTables, asking: Asking, topic: TopicRecord): Promise<RowKeys> {
     const [{ erasures: running }, { store }] = [broker.journal.state, broker.engine]
     const bounds = await boundsOf(asking, placesIn(topic))
-    const stored = bounds.some(({ end }) => end > 0) ? await store.get(rowKeysKey(topic.location)) : null
+    const hasRecords = bounds.some(({ end }) => end > 0)
+    const stored = hasRecords ? await store.get(rowKeysKey(topic.location)) : null
     const saved = stored && (await decoded(stored, topic, new TimeSlice(asking.clock)))
     const hashes = saved?.hashes ?? new KeyHashes(Math.floor(broker.env.random() * 2 ** 31))
     const keys = new RowKeys(broker, asking, topic, hashes, running)
     keys.#erasures = running.values().some(({ topicId }) => topicId === topic.id) ? -1 : (await listReceipts(store, topic.id)).length
     if (saved?.erasures === keys.#erasures && keys.#erasures >= 0) keys.#savedEnds = saved.ends
-    keys.isComplete = bounds.every(({ start }, at) => start <= (saved?.ends[at] ?? 0))
+    // The log starts may have been lost with the write-ahead log.
+    const table = hasRecords && saved === null ? await (await tables.open(topic, { flush: false })).readIfExists() : null
+    keys.isComplete = bounds.every(({ start }, at) => Math.max(start, table ? notedStartOf(table, topic, at) : 0) <= (saved?.ends[at] ?? 0))
     const positions = bounds.map(({ start, end }, at) => ({ offset: Math.min(end, Math.max(start, keys.#savedEnds[at] ?? 0)), failed: 0 }))
     const reader = new SourceReader(asking.kafka, topic.name, [{ topic, positions }])
     while (bounds.some(({ end }, at) => positions[at]!.offset < end)) {

@@ -1,14 +1,16 @@
 /** The previous release runs the plans of derived topics that this one stores, and this one runs those of the previous release. */
 import assert from 'node:assert/strict'
+import { globSync, readFileSync } from 'node:fs'
 import { cp, rm } from 'node:fs/promises'
 import { test } from 'node:test'
 import { checkPlans } from '../../src/cli/doctor-plans.ts'
 import { examineStore } from '../../src/doctor/without-broker.ts'
+import type { Api } from '../../src/http/api/contract/routes.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { apiAt } from '../admin/support.ts'
 import { output } from '../cli/support.ts'
 import { caughtUp, consumed, create, send, stopped } from '../derive/support.ts'
-import { freshStore, removeStore, startTestBroker } from '../support/broker.ts'
+import { freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
 import { lastRelease, programOf } from './releases.ts'
 
 const args = ['--offsets-topic-num-partitions=2', '--sql-timeout-ms=150000']
@@ -106,6 +108,30 @@ test('a filter whose first rows are gone cannot hide the keys that it rejects, s
   } finally {
     await broker.stop()
   }
+})
+
+test('such a filter also stops if the last release has forgotten its log start with the write-ahead log', async t => {
+  const store = await freshStore()
+  t.after(() => removeStore(store))
+  const during = async (options: object, use: (api: Api) => Promise<unknown>): Promise<void> => {
+    const broker = await startTestBroker({ store, args, ...options })
+    await use(apiAt(broker.http)).finally(() => broker.stop())
+  }
+  const old = { program: programOf(lastRelease) }
+  await during(old, async api => {
+    await api.call('POST /topics', { name: 'accounts', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+    for (const key of ['ada', 'bob']) await send(api, 'accounts', [{ tenant: 'a' }], { key })
+    const configs = { 'cleanup.policy': 'compact,delete' }
+    await api.call('POST /derived-topics', { name: 'filter', sql: "SELECT * FROM accounts WHERE tenant = 'a'", configs })
+    await caughtUp(api, 'filter')
+    await api.call('DELETE /topics/:topic/records', { topic: 'filter', before: 1 })
+    await patiently('the deletion in the table', () =>
+      globSync(`${store}/topics/filter/_delta_log/*.json`).some(file => readFileSync(file, 'utf8').includes('/0/start')),
+    )
+  })
+  await rm(`${store}/lanes`, { recursive: true })
+  await during(old, api => caughtUp(api, 'filter'))
+  await during({}, api => stopped(api, 'filter', /keys that it rejects/))
 })
 
 test('a topic that has shifted a local time the wrong way is listed by the doctor, and stops until it is altered', async t => {
