@@ -75,11 +75,11 @@ export class LostOffsets {
   }
 }
 
-/** The log start that the table has noted, but not beyond its first row: an unnoticed loss may have let offsets be assigned again. */
+/** The log start that the table has noted, but not beyond its first row or its end: offsets may have been assigned again. */
 function tableStart(shard: LedShard, log: StoredPartitionLog): Offset {
   const { snapshot } = shard.table
   const noted = snapshot.txn(logStartAppId(shard.topicId, log.partition)) ?? 0
-  return Math.min(noted, snapshot.files(log.partition)[0]?.first ?? flushedEnd(shard, log))
+  return Math.min(noted, snapshot.files(log.partition)[0]?.first ?? Infinity, flushedEnd(shard, log))
 }
 
 function flushedEnd(shard: LedShard, { partition }: StoredPartitionLog): Offset {

@@ -1,10 +1,13 @@
 /** Starts after objects under lanes/ were deleted or damaged: what is left is served, and no offset is assigned a second time (P2). */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { logStartAppId } from '../../../storage/delta/app-ids.ts'
+import { readCommit } from '../../../storage/delta/load.ts'
 import { LOST_OFFSETS_MAX } from '../../../storage/recovery/lost-offsets.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { laneCheckpointPrefix, laneSegmentKey } from '../../../storage/paths.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
+import { foreign } from '../delta/support.ts'
 import { batchOf, offsetsOf, read } from '../partition/support.ts'
 import { TestBroker, keysOf } from './support.ts'
 
@@ -180,6 +183,26 @@ simulated('a noted deletion hides no rows whose offsets were assigned again afte
   await store.delete(await keysOf(store, 'lanes/'))
   const fourth = await TestBroker.start(env, store, never)
   assert.deepEqual(offsetsOf(await read(fourth.log(topic), 3)), [3, 4])
+})
+
+simulated("a broker starts although the noted deletion and another program's rows lie beyond the flushed offsets", async (env, store) => {
+  const { broker: first, kill } = await mortal(env, store, { flushIntervalMs: 50 })
+  const topic = await first.createTopic('orders')
+  await segments(first, topic, ['a'])
+  await env.clock.sleep(60_000)
+  kill()
+  const { location, snapshot } = first.engine.shard(topic)!.table
+  const [add] = (await readCommit(store, location, snapshot.version))!.adds
+  const stats = add!.stats!.replaceAll(/(?<="m(in|ax)Values":[^}]*"offset":)0/g, '1000')
+  await store.put(`${location}/other.parquet`, [(await store.get(`${location}/${add!.path}`))!])
+  const change = {
+    removes: [{ path: add!.path, dataChange: false }],
+    adds: [{ ...add!, path: 'other.parquet', stats, tags: undefined, dataChange: false }],
+    txns: [{ appId: logStartAppId(topic, 0), version: LOST_OFFSETS_MAX }],
+  }
+  await foreign(store, snapshot.version + 1, change, 'OPTIMIZE')
+  await store.delete(await keysOf(store, 'lanes/'))
+  assert.equal((await TestBroker.start(env, store, never)).log(topic).logStartOffset, 1)
 })
 
 simulated('with an older copy of the lanes, everything that is in tables is served, and offsets go on behind it', async (env, store) => {
