@@ -82,8 +82,8 @@ export async function* unflushedBatches(check: LaneCheck, topic: TopicRecord): A
 }
 
 /**
- * Returns those of `topics` whose log start has moved. Their tables show that later, and never if they keep a history. `losses` name the
- * lost objects that may hide further ones. Throws StoreError.
+ * Returns as `trimmed` the topics whose log start has moved, according to the write-ahead log. A table records the move only when it deletes
+ * rows. `losses` has a finding for each lost object of that log; if there is one, `trimmed` may be incomplete. Throws StoreError.
  */
 export async function trimmedTopics(lanes: Lanes, topics: readonly TopicRecord[]): Promise<{ trimmed: TopicRecord[]; losses: Finding[] }> {
   const states = await recovered(lanes, topics)

@@ -49,7 +49,7 @@ export function* sourceBatches({ records, aborted }: Fetched): Generator<SourceB
   }
 }
 
-/** The batches before the first unreadable one. The copy takes the same ones, and reports the error. */
+/** Yields the batches before the first unreadable one. The error is reported later, when the same response is copied. */
 export function* readableBatches(fetched: Fetched): Generator<SourceBatch, void, void> {
   try {
     yield* sourceBatches(fetched)

@@ -62,8 +62,9 @@ export class LostOffsets {
       for (let { first: partition } = shard.partitions; partition < shard.partitions.end; partition++) {
         const log = shard.partition(partition)!
         if (isReadable) {
-          log.skipTo(Math.max(flushedEnd(shard, log), settledEnd(shard, log)))
-          log.moveLogStart(tableStart(shard, log))
+          const flushed = flushedEnd(shard, log)
+          log.skipTo(Math.max(flushed, settledEnd(shard, log)))
+          log.moveLogStart(Math.min(flushed, tableStart(shard, log)))
         }
         if (this.#certain.has(log)) continue
         log.skipTo(log.durableEnd + LOST_OFFSETS_MAX)
@@ -75,11 +76,11 @@ export class LostOffsets {
   }
 }
 
-/** The log start that the table has noted, but not beyond its first row or its end: offsets may have been assigned again. */
+/** Returns the log start that the table has recorded, or its first offset if that is lower: offsets may have been assigned again. */
 function tableStart(shard: LedShard, log: StoredPartitionLog): Offset {
   const { snapshot } = shard.table
   const noted = snapshot.txn(logStartAppId(shard.topicId, log.partition)) ?? 0
-  return Math.min(noted, snapshot.files(log.partition)[0]?.first ?? Infinity, flushedEnd(shard, log))
+  return Math.min(noted, snapshot.files(log.partition)[0]?.first ?? Infinity)
 }
 
 function flushedEnd(shard: LedShard, { partition }: StoredPartitionLog): Offset {
