@@ -1,10 +1,9 @@
-/** A steady stream of JSON with all its flushes and merges. Afterwards this code and the last release must return every record. */
+/** A steady stream of JSON with all its flushes and merges. Afterwards a restarted broker must return every record. */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
-import { lastRelease, programOf } from '../../test/releases/releases.ts'
 import { kindFile, kindTitles } from '../json-kinds.ts'
 import type { Kind } from '../json-kinds.ts'
 import type { Target } from '../target.ts'
@@ -61,12 +60,10 @@ function lifeCase(kind: Kind, megabytesPerSecond: number): Case {
         mergedPercent: (100 * merged) / sent.records,
         lagSecondsMax: (sent.lagMax * seconds) / sent.records,
       }
-      console.error(`before the replays: ${JSON.stringify(figures)}`)
-      for (const release of [{}, { program: programOf(lastRelease) }]) {
-        const again = await context.start({ args: replayArgs, url: target.store, ...release })
-        if ((await checksumOf(again, sent.records)) !== sent.checksum) throw new Error('a replay has other records than were sent')
-        await again.stop()
-      }
+      console.error(`before the replay: ${JSON.stringify(figures)}`)
+      const again = await context.start({ args: replayArgs, url: target.store })
+      if ((await checksumOf(again, sent.records)) !== sent.checksum) throw new Error('a replay has other records than were sent')
+      await again.stop()
       return figures
     },
   }

@@ -1,10 +1,10 @@
-/** `bayou cluster`: the brokers with their health, and their settings. */
+/** `bayou cluster`: the brokers with their health and their settings, and the last step of an upgrade. */
 import type { Command } from 'commander'
 import type { BrokerStatus } from '../http/api/contract/cluster.ts'
 import { formatAddress } from '../config/setting.ts'
 import { wholeNumber } from './arguments.ts'
 import type { Cli } from './host.ts'
-import { onBroker } from './session.ts'
+import { onBroker, yesOption } from './session.ts'
 import type { Session } from './session.ts'
 import type { Cell } from './terminal/terminal.ts'
 import { bytesText, secondsText } from './terminal/units.ts'
@@ -26,6 +26,14 @@ export function cluster(command: Command, cli: Cli): void {
       .option('-a, --all', 'include settings that are not explicitly set'),
     cli,
     settings,
+  )
+  onBroker(
+    command
+      .command('upgrade')
+      .description('finish an upgrade: allow the stored formats of this release')
+      .option(...yesOption),
+    cli,
+    upgrade,
   )
 }
 
@@ -86,4 +94,10 @@ async function settings({ api, terminal, show }: Session, { id, all }: { id?: nu
       shown.map(setting => [setting.name, setting.value ?? '***', { text: setting.default, style: 'dim' }]),
     ),
   )
+}
+
+async function upgrade({ api, terminal, show, confirm }: Session): Promise<void> {
+  await confirm('Allow the stored formats of this release? Earlier releases can then no longer open the store.')
+  const result = await api.call('POST /cluster/upgrade', {})
+  show(result, () => terminal.line(`The journal has level ${result.level}.`))
 }

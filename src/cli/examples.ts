@@ -56,6 +56,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'schemas register': ['bayou schemas register orders-value order.avsc'],
   'schemas import': ['bayou schemas import http://registry:8081'],
   'cluster describe': ['bayou cluster describe'],
+  'cluster upgrade': ['bayou cluster upgrade --yes'],
   'cluster settings': ['bayou cluster settings --id 0 --all'],
   'context list': ['bayou context list'],
   'context save': ['bayou context save prod --broker kafka:9092 --user alice'],

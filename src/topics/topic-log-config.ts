@@ -1,4 +1,5 @@
 /** Converts the configs of a topic into the options of its partition logs, of the flusher and of maintenance. */
+import { columnsLevel } from '../../storage/journal/cluster-changes.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { isMirror } from '../../storage/journal/links.ts'
 import { retentionRuleOf } from '../../storage/retention-rule.ts'
@@ -22,6 +23,11 @@ export function logConfigOfTopic(topic: TopicRecord, config: Config): TopicLogCo
   const { pollIntervalMs: _pollIntervalMs, ...kept } = usual
   if (!isDerived(topic)) return { ...kept, isMirror: true }
   return { ...kept, isDerived: true, ...(kept.values && { values: { ...kept.values, sqlTypes: sqlTypesOf(topic) } }) }
+}
+
+/** Returns the config for a cluster whose journal has this level. */
+export function atLevel(level: number, config: TopicLogConfig): TopicLogConfig {
+  return level >= columnsLevel || config.values === undefined ? config : { ...config, values: { ...config.values, mayRollBack: true } }
 }
 
 /** `own`: the configs that the topic has itself; for the others the settings of the broker count. */

@@ -8,7 +8,7 @@ import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { loadTable, withoutColumnStats } from '../delta/load.ts'
 import { guidOf, topicIdProperty } from '../delta/schema.ts'
 import type { ErasureOrder } from '../erasure/documents.ts'
-import { clusterLevel } from '../journal/cluster-changes.ts'
+import { clusterLevel, rollbackLevel } from '../journal/cluster-changes.ts'
 import { bundlesOf, liveIncarnations, noLeader } from '../journal/cluster-state.ts'
 import { journalFormat } from '../journal/entries.ts'
 import type { JournalChange, TopicRecord } from '../journal/entries.ts'
@@ -116,7 +116,7 @@ export async function restoreCluster(restore: Restore): Promise<RestoredErasures
   const [clusterId, commitId, atMs] = [env.uuid(), env.uuid(), env.clock.now()]
   const repeated = await later.write(store, clusterId)
   const begins = { step: 'rows', stepVersion: version, stepMs: Math.floor(atMs), lanes: [] } as const
-  const level = clusterLevel
+  const level = Math.max(old.level, rollbackLevel)
   const leadership = { leader: noLeader, epoch: version, hops: [{ incarnation: version, epoch: version }] }
   const state: JournalState = {
     ...old,
@@ -184,6 +184,8 @@ export async function restoreTopic(
     const taken = state.topicNamesByCollisionKey.get(collisionKey(name))
     // A declared topic that is purged is created again at once.
     if (taken !== undefined) return `the topic ${taken} exists; choose another name with --as, or delete that topic without --purge`
+    if (old.level > Math.max(state.level, rollbackLevel))
+      return `the backup has the journal level ${old.level}, and the cluster ${state.level}; run bayou cluster upgrade first`
     const [older] = oldBrokers(state)
     if (older === undefined) return null
     return `broker ${older.brokerId} is of a release before ${previousRelease}; stop it if it runs, and start a broker of this release first`
@@ -241,7 +243,7 @@ export async function restoreTopic(
       if (reason !== null || state.version + 1 !== incarnation) return { kind: 'refused', reason }
       const to = liveIncarnations(state).map(broker => broker.incarnation)
       return [
-        ...raisesTo(state, clusterLevel),
+        ...raisesTo(state, rollbackLevel),
         {
           type: 'incarnation-started',
           brokerId: lane.brokerId,

@@ -1,5 +1,5 @@
 /** What a process writes to the journal about itself: that it has started, serves, and has stopped. */
-import { clusterLevel, leadersLevel } from '../journal/cluster-changes.ts'
+import { clusterLevel, leadersLevel, rollbackLevel } from '../journal/cluster-changes.ts'
 import { isLive } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
 import type { Journal, JournalAppendOutcome } from '../journal/journal.ts'
@@ -28,7 +28,7 @@ export function nodeIdOf(wanted: number | 'auto', { version, incarnations }: Jou
 
 /**
  * Registers this process in the journal, and returns its id and new incarnation. Creates the cluster if necessary. Afterwards the journal
- * has `clusterLevel`. Throws StoreErrors, OldBrokerError, and an Error if the signal aborts.
+ * has at least `rollbackLevel`. Throws StoreErrors, OldBrokerError, and an Error if the signal aborts.
  */
 export async function register(
   { env, journal, options, registration, onRegistered }: EngineDependencies,
@@ -40,17 +40,17 @@ export async function register(
     if (outcome.kind !== 'appended') throw new Error(`the broker could not register in the journal: ${outcome.kind}`)
     return outcome
   }
-  const raises = (state: JournalState): JournalChange[] => (oldBrokers(state).length === 0 ? raisesTo(state, clusterLevel) : [])
+  const raises = (state: JournalState): JournalChange[] => (oldBrokers(state).length === 0 ? raisesTo(state, rollbackLevel) : [])
   const { changes, version } = await append(state => [
     ...(state.clusterId === null ? [{ type: 'cluster-created' as const, clusterId: env.uuid() }] : []),
-    // The raise from level 1 fences all brokers.
-    ...(state.level < leadersLevel ? raisesTo(state, clusterLevel) : raises(state)),
+    // The raise from level 1 fences all brokers. A cluster that never had one is new.
+    ...(state.level < leadersLevel ? raisesTo(state, state.incarnations.size === 0 ? clusterLevel : rollbackLevel) : raises(state)),
     { type: 'incarnation-started', brokerId: nodeIdOf(options.nodeId, state), host, level: clusterLevel, ...registration },
   ])
   const lane = { brokerId: changes.find(change => change.type === 'incarnation-started')!.brokerId, incarnation: version }
   await onRegistered?.(lane)
   // The old brokers that prevented the raise were replaced by this start, or found dead in `onRegistered`.
-  while (journal.state.level < clusterLevel) {
+  while (journal.state.level < rollbackLevel) {
     const [old] = oldBrokers(journal.state)
     if (old !== undefined) throw new OldBrokerError(old)
     await append(raises)

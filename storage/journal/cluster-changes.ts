@@ -4,8 +4,10 @@ import { NewerFormatError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, ShardId } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'
 
-/** The highest level that this release understands. A start raises the cluster to it, so only the fold needs the levels below. */
-export const clusterLevel = 7
+/** The highest level that this release understands. A new cluster has it, and an upgraded one gets it from its operator. */
+export const clusterLevel = 8
+/** The highest level of the previous release. A start raises the cluster to it, so only the fold needs the levels below. */
+export const rollbackLevel = 7
 /** The level from which bundles have leaders. At level 1 the newest incarnation leads everything. */
 export const leadersLevel = 2
 /** The level from which topics may have several shards. */
@@ -22,6 +24,8 @@ export const reshardingLevel = 5
 export const mirrorReshardingLevel = 6
 /** The level from which lanes may have skips. */
 export const skipsLevel = 7
+/** The level from which tables may have the templates, columns and marks that release 0.11.0 would misread. */
+export const columnsLevel = 8
 
 /** Names partitions that always have the same leader: a shard of a user's topic (`shards.ts`), or an internal bundle. */
 export type BundleId = ShardId | InternalBundleId

@@ -1,5 +1,5 @@
 /** Which releases may run together, and the level of the journal that shuts out those that would misread what is stored (ADR 30). */
-import { clusterLevel } from './cluster-changes.ts'
+import { rollbackLevel } from './cluster-changes.ts'
 import { liveIncarnations } from './cluster-state.ts'
 import type { ClusterState, IncarnationRecord } from './cluster-state.ts'
 import type { JournalChange } from './entries.ts'
@@ -12,8 +12,13 @@ export function oldBrokers(state: ClusterState): IncarnationRecord[] {
   // Releases before 0.5.0 do not name themselves, but have a lower level.
   return liveIncarnations(state).filter(
     ({ level, host: { release = previousRelease } }) =>
-      level < clusterLevel || release.localeCompare(previousRelease, 'en', { numeric: true }) < 0,
+      level < rollbackLevel || release.localeCompare(previousRelease, 'en', { numeric: true }) < 0,
   )
+}
+
+/** A broker that the journal has not fenced, and that cannot read this level. */
+export function brokerBelow(state: ClusterState, level: number): IncarnationRecord | undefined {
+  return liveIncarnations(state).find(broker => broker.level < level)
 }
 
 export class OldBrokerError extends Error {

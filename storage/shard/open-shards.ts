@@ -37,6 +37,7 @@ interface OpenShard {
   readonly shard: LedShard
   /** The configs of resources other than topics, from the journal state with which the shard was last configured. */
   resources: JournalState['resources']
+  level: number
 }
 
 export class OpenShards {
@@ -134,7 +135,8 @@ export class OpenShards {
 
   #open(id: ShardId, record: TopicRecord, epoch: number): LedShard {
     const shard = new LedShard(this.#services, id, record, this.#deps.configOf, epoch)
-    this.#shards.set(id, { shard, resources: this.#services.journal.state.resources })
+    const { resources, level } = this.#services.journal.state
+    this.#shards.set(id, { shard, resources, level })
     return shard
   }
 
@@ -148,12 +150,13 @@ export class OpenShards {
 
   #update(known: OpenShard): void {
     const { state } = this.#services.journal
-    const { resources } = state
+    const { resources, level } = state
     const record = storedTopic(state, known.shard.topicId)
     // Must be cheap: after a change of one topic, it is done for each of ten thousand others.
-    if (record === undefined || (known.shard.record === record && known.resources === resources)) return
+    if (record === undefined || (known.shard.record === record && known.resources === resources && known.level === level)) return
     if (!shardIdsOf(record).includes(known.shard.id)) return
     known.resources = resources
+    known.level = level
     known.shard.reconfigure(record)
   }
 

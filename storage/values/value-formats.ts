@@ -31,6 +31,8 @@ export interface RecordFormats {
   readonly subject?: string
   /** The Protobuf message of such values. Default: the first of the schema. */
   readonly message?: string
+  /** Set while the journal is below `columnsLevel`. Nothing may then be stored that the previous release would misread. */
+  readonly mayRollBack?: boolean
 }
 
 /** Whether values or keys have the format `auto`, in which the table is backfilled when its columns no longer match the messages. */

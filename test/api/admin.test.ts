@@ -273,10 +273,13 @@ describe('features', () => {
     const granted = await ask('metadata.version', 33)
     isError(granted.errorCode, 'NONE')
     isError(granted.results[0]!.errorCode, 'NONE')
+    isError((await ask('bayou.journal.level', 8)).errorCode, 'NONE')
     for (const refused of [
       await ask('metadata.version', 29, 2),
       await ask('metadata.version', 99),
       await ask('no.such', 1),
+      await ask('bayou.journal.level', 7, 3),
+      await ask('bayou.journal.level', 9),
       await ask('metadata.version', 33, 9),
     ]) {
       isError(refused.errorCode, 'INVALID_UPDATE_VERSION')

@@ -97,6 +97,7 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
     ['GET /history', 'view', 'monitored'],
     ['GET /background-work', 'view', 'monitored'],
     ['GET /brokers', 'view', 'shown'],
+    ['POST /cluster/upgrade', 'change', 'denied', {}],
     ['GET /settings', 'records', 'denied'],
     ['GET /duties', 'records', 'denied'],
     ['GET /doctor', 'records', 'denied'],

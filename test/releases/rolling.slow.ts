@@ -62,6 +62,8 @@ for (const coordinator of ['old', 'new']) {
         readyMs: 120_000,
         ...(isOld && { program: programOf(lastRelease) }),
       })
+    // The previous release cannot join a cluster that this one has created.
+    if (oldId !== 0) assert.equal(await (await start(0, true)).stop(), 0)
     const brokers = [await start(0), await start(1)]
     const clients = brokers.map(({ address }) => new kafkajs.Kafka({ brokers: [address], ...options }))
     const admin = clients[0]!.admin()
@@ -110,6 +112,8 @@ for (const coordinator of ['old', 'new']) {
 
     for (const { http } of brokers) for (const topic of topics) await useHttpApi(http, topic)
     await endTransactionAtOther(brokers)
+    const refused = httpClient({ url: brokers[1 - oldId]!.http }).call('POST /cluster/upgrade', {})
+    await assert.rejects(refused, new RegExp(`Broker ${oldId} runs ${lastRelease.name}. Upgrade or stop it first`))
 
     // The upgrade ends, and both brokers are rolled back. The other broker serves during each restart.
     let sum = 11

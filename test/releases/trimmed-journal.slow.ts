@@ -19,6 +19,7 @@ test('the previous release continues a trimmed journal', async t => {
     await store.close()
     await removeStore(common.store)
   })
+  await (await startTestBroker({ ...common, program: programOf(lastRelease) })).stop()
   brokers.push(await startTestBroker({ ...common, args: ['--journal-retention-ms=600000'] }))
   await brokers[0]!.kill()
   const journal = await Journal.open(store, realEnv, { snapshotEveryChanges: 3 })

@@ -2,20 +2,29 @@
  * The features of KIP-584 and their levels. ApiVersions returns them, and some clients act on them, so only implemented features may be
  * listed. For example, listing transaction.version 2 makes producers rely on KIP-890.
  */
+import { clusterLevel, rollbackLevel } from '../../../storage/journal/cluster-changes.ts'
+
 export interface Feature {
   readonly name: string
   /** The levels that are supported. */
   readonly min: number
   readonly max: number
-  /** The level in force, which is always the newest: no older brokers have to read what this one writes. */
+  /** The level in force. */
   readonly finalized: number
+}
+
+/** The level of the journal, which is the only one that an operator raises. */
+export const journalFeature = 'bayou.journal.level'
+
+export function featuresAt(journalLevel: number): readonly Feature[] {
+  return [{ name: journalFeature, min: rollbackLevel, max: clusterLevel, finalized: journalLevel }, ...kafkaFeatures]
 }
 
 /**
  * Kafka 4.4 also has features for the quorum of its controllers (kraft.version) and for replicas that may become leaders
  * (eligible.leader.replicas.version). Neither exists here.
  */
-export const features: readonly Feature[] = [
+const kafkaFeatures: readonly Feature[] = [
   /** 1 stands for the consumer protocol of KIP-848. */
   { name: 'group.version', min: 0, max: 1, finalized: 1 },
   /** Levels of Kafka's MetadataVersion, from 3.3-IV3 to 4.4-IV2. */

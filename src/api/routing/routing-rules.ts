@@ -176,6 +176,7 @@ const rules: Readonly<Record<string, RoutingRule>> = {
   AlterUserScramCredentials: changes,
   AlterPartitionReassignments: changes,
   ElectLeaders: changes,
+  UpdateFeatures: changes,
 
   // The journal is read here, before the client names its user. SCRAM sends the salt at once, and a read made only for unknown users would
   // reveal by its delay which users exist.

@@ -34,6 +34,10 @@ const subjects: readonly (readonly [routes: () => Promise<Routes>, operations: (
     async () => (await import('../../http/api/contract/security.ts')).securityRoutes,
     async () => (await import('../../http/api/kafka/security.ts')).securityOperations,
   ],
+  [
+    async () => (await import('../../http/api/contract/cluster.ts')).clusterRoutes,
+    async () => (await import('../../http/api/kafka/upgrade.ts')).upgradeOperations,
+  ],
 ]
 
 /** Undefined if the route needs the HTTP port. */

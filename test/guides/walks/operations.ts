@@ -88,7 +88,8 @@ export const walks: Walks = {
 
   async 'docs/UPGRADING.md'(reader) {
     await reader.sh('bayou serve --store s3://bucket/prefix')
-    await reader.block('bayou cluster', { soon: / {2}ready / })
+    await reader.block('bayou cluster\n', { soon: / {2}ready / })
+    await reader.block('bayou cluster upgrade')
   },
 
   async 'docs/MONITORING.md'(reader) {

@@ -1,6 +1,6 @@
 /** A broker joins those of the previous release, refuses older ones that run, and takes over from older ones that are dead. */
 import assert from 'node:assert/strict'
-import { clusterLevel } from '../../../storage/journal/cluster-changes.ts'
+import { clusterLevel, rollbackLevel } from '../../../storage/journal/cluster-changes.ts'
 import { announceStop } from '../../../storage/engine/membership.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import { OldBrokerError, previousRelease, raisesTo } from '../../../storage/journal/levels.ts'
@@ -26,12 +26,12 @@ clusterTest('a new cluster has the highest level from its first entry on', async
 })
 
 for (const release of [previousRelease, '0.10.1', '0.11.0', '1.0.0'])
-  clusterTest(`a broker joins one of ${release} at once, and raises the level`, async cluster => {
-    await clusterOf(cluster, clusterLevel, { release })
+  clusterTest(`a broker joins one of ${release} at once, and raises the level only as far as that release reads`, async cluster => {
+    await clusterOf(cluster, rollbackLevel, { release })
     const startedMs = cluster.env.clock.monotonic()
     await cluster.add(1)
     assert.ok(cluster.env.clock.monotonic() - startedMs < session.intervalMs)
-    assert.deepEqual([await cluster.liveIds(), (await cluster.state()).level], [[0, 1], clusterLevel])
+    assert.deepEqual([await cluster.liveIds(), (await cluster.state()).level], [[0, 1], rollbackLevel])
   })
 
 clusterTest('a running broker of 0.9.0 keeps its topics, also if it was idle, and the new one leaves at once', async cluster => {
@@ -75,5 +75,5 @@ for (const [how, nodeId, stops] of [
     await cluster.pass(1000)
     if (stops) await announceStop(journal, 1, new AbortController().signal)
     await start
-    assert.deepEqual([await cluster.liveIds(), (await cluster.state()).level], [[nodeId], clusterLevel])
+    assert.deepEqual([await cluster.liveIds(), (await cluster.state()).level], [[nodeId], rollbackLevel])
   })

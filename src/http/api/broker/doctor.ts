@@ -4,7 +4,7 @@ import { checkClients } from '../../../doctor/clients.ts'
 import { ok, orFine, ordered, sentence } from '../../../doctor/finding.ts'
 import type { Finding } from '../../../doctor/finding.ts'
 import { checkLinks } from '../../../doctor/links.ts'
-import { checkSettings } from '../../../doctor/settings.ts'
+import { checkLevel, checkSettings } from '../../../doctor/settings.ts'
 import { checkTableCredentials } from '../../../doctor/table-credentials.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from './context.ts'
@@ -51,6 +51,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
       ? [...about('cluster'), ...cluster]
       : orFine(about('cluster'), ok('cluster.health', 'cluster', 'All brokers are ready.'))),
     ...checkSettings(parts.broker.journal.state),
+    ...checkLevel(parts.broker.journal.state),
     ...store,
     ...about('store'),
     ...about('address'),

@@ -208,6 +208,13 @@ export const clusterRoutes = {
     input: nothing,
     output: z.object({ clusterId: z.string(), brokers: z.array(broker) }),
   },
+  'POST /cluster/upgrade': {
+    id: 'upgradeCluster',
+    summary: 'Raise the journal to the level of this release, which ends the possibility of a rollback; requires ALTER on the cluster',
+    exposes: 'change',
+    input: nothing,
+    output: z.object({ level: z.int().describe('The level of the journal.') }),
+  },
   'GET /settings': {
     id: 'listSettings',
     summary: "List a broker's settings, with secrets hidden; requires DESCRIBE_CONFIGS on the cluster",

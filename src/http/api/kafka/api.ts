@@ -4,6 +4,7 @@ import { recordOperations } from './records.ts'
 import { securityOperations } from './security.ts'
 import { topicOperations } from './topics.ts'
 import { transactionOperations } from './transactions.ts'
+import { upgradeOperations } from './upgrade.ts'
 
 export const kafkaOperations = {
   ...topicOperations,
@@ -11,4 +12,5 @@ export const kafkaOperations = {
   ...transactionOperations,
   ...securityOperations,
   ...recordOperations,
+  ...upgradeOperations,
 }
