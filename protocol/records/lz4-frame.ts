@@ -122,18 +122,23 @@ function readBlocks(bytes: Buffer, header: FrameHeader, output: Output): number 
   return at
 }
 
-function readBlock(bytes: Buffer, at: number, size: number, header: FrameHeader, frameStart: number, output: Output): void {
+/** `window`: the earlier output to which the block may refer. Throws if the block is damaged or exceeds `capacity`. */
+export function decompressLz4Block(block: Uint8Array, capacity: number, window?: Uint8Array): Uint8Array {
   // The library expects the uncompressed size in front of the block, and takes it as the capacity of its output. So it bounds what is
   // written.
+  const prefixed = Buffer.allocUnsafe(block.length + 4)
+  prefixed.writeUInt32LE(capacity, 0)
+  prefixed.set(block, 4)
+  return uncompressSync(prefixed, window)
+}
+
+function readBlock(bytes: Buffer, at: number, size: number, header: FrameHeader, frameStart: number, output: Output): void {
   const promised = Math.min(header.blockBytesMax, size * EXPANSION_MAX)
   const capacity = Math.min(promised, output.room())
-  const prefixed = Buffer.allocUnsafe(size + 4)
-  prefixed.writeUInt32LE(capacity, 0)
-  prefixed.set(bytes.subarray(at, at + size), 4)
   const window = header.linked ? output.tail(frameStart) : undefined
   let block: Uint8Array
   try {
-    block = uncompressSync(prefixed, window)
+    block = decompressLz4Block(bytes.subarray(at, at + size), capacity, window)
   } catch (error) {
     if (capacity < promised && error instanceof Error && error.message.includes('too small')) throw tooLarge(output.maxBytes)
     throw new DecompressionError('corrupt', 'lz4: a block does not decompress', { cause: error })

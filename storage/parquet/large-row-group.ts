@@ -13,7 +13,7 @@ import type { ColumnChunk, ParquetFooter, RowGroup } from './format/footer.ts'
 import { pagesOf } from './format/page-codec.ts'
 import { offsetIndexRange, pageWith, parseOffsetIndex, scanPages } from './format/page-index.ts'
 import type { PageIndex } from './format/page-index.ts'
-import { repetitionLevels } from './format/schema-edits.ts'
+import { leafLevels } from './format/schema-edits.ts'
 import { templateColumn } from './format/typed-schema.ts'
 import type { RowSpan } from './parquet-library.ts'
 import { release } from './release.ts'
@@ -153,7 +153,7 @@ export class LargeRowGroup {
 
   #leavesOf(columns: ReadonlySet<string>): Promise<Leaf[]> {
     const { chunks, rows } = this.#group
-    const repetitions = repetitionLevels(this.#footer)
+    const repetitions = leafLevels(this.#footer).map(leaf => leaf.repetitionMax)
     const ranges = chunks.map(chunk => offsetIndexRange(chunk, this.#reader.size))
     const start = ranges.reduce((least, range) => Math.min(least, range?.start ?? least), Infinity)
     const end = ranges.reduce((most, range) => Math.max(most, range?.end ?? 0), 0)

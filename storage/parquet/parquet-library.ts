@@ -13,6 +13,7 @@ import { messageOf } from '../tasks/message-of.ts'
 import { columnViews } from './arrow-views.ts'
 import type { ColumnView } from './arrow-views.ts'
 import { ParquetFormatError, isLibraryTrap } from './errors.ts'
+import { withSmallMiniblocks } from './format/small-miniblocks.ts'
 import { withMemoryMax } from './wasm-memory.ts'
 
 /** A Parquet file of some kilobytes can decode to gigabytes. The library traps beyond this, and its thread is replaced. */
@@ -47,11 +48,12 @@ export function writeTable(ipc: Uint8Array, compression: ParquetCompression, row
   return writeParquet(Table.fromIPCStream(ipc), properties)
 }
 
-function read(file: Uint8Array, options: ReaderOptions): Table {
+function read(file: Uint8Array, options: ReaderOptions, isRewritten = false): Table {
   const hadRoom = libraryMemoryBytes() <= freshMemoryBytesMax
   try {
     return readParquet(file, options)
   } catch (cause) {
+    if (!isRewritten && messageOf(cause).includes('cannot skip miniblock')) return read(withSmallMiniblocks(file), options, true)
     if (isLibraryTrap(cause) && !(hadRoom && (cause as Error).name === 'RuntimeError')) throw cause
     const reason = isLibraryTrap(cause)
       ? 'it is damaged, or its rows are too large'

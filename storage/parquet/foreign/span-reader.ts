@@ -9,7 +9,7 @@ import { entryBytesOf, pagesWithRows, withLength } from '../format/chunk-pages.t
 import type { ChunkMarks, ChunkSource } from '../format/chunk-pages.ts'
 import { concatenate, excerpt } from '../format/footer.ts'
 import type { ColumnChunk, ParquetFooter, RowGroup } from '../format/footer.ts'
-import { repetitionLevels } from '../format/schema-edits.ts'
+import { leafLevels } from '../format/schema-edits.ts'
 import { LegacyCalendar } from './legacy-calendar.ts'
 import { parquetLibrary } from '../library-on-demand.ts'
 import type { RowSpan } from '../parquet-library.ts'
@@ -53,7 +53,7 @@ export class SpanReader {
   constructor(reader: RangeReader, footer: ParquetFooter, marks: PageMarks = new Map()) {
     this.#reader = reader
     this.#footer = footer
-    this.#repetitions = repetitionLevels(footer)
+    this.#repetitions = leafLevels(footer).map(leaf => leaf.repetitionMax)
     this.#calendar = new LegacyCalendar(footer)
     this.marks = marks
   }

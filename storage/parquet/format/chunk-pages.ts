@@ -5,13 +5,12 @@
  * Source: parquet.thrift (PageHeader, DataPageHeader, DataPageHeaderV2); Parquet format, "Nested Encoding".
  */
 import { ParquetFormatError } from '../errors.ts'
-import type { RowSpan } from '../parquet-library.ts'
 import { release, releaseArrays } from '../release.ts'
 import { dataPage, dataPageV2, encoding, orFormatError, pageHeader, pageType } from './column-reader.ts'
 import { readHybrid } from './encodings.ts'
 import { flag, nested, structOf } from './footer-structs.ts'
 import { columnChunk, columnMeta, concatenate, magic } from './footer.ts'
-import type { ColumnChunk } from './footer.ts'
+import type { ChunkCut, ColumnChunk } from './footer.ts'
 import { isReadableCodec, pagesOf, plainBody } from './page-codec.ts'
 import { i32Field, i64Field, numberField, patched, readThriftPrefix, structField, thriftType, writeThriftStruct } from './thrift-compact.ts'
 import type { ThriftStruct } from './thrift-compact.ts'
@@ -56,7 +55,11 @@ const COMPRESSED_BYTES = 3
  * that stands for the preceding rows, and the pages with the rows themselves. Adds to `marks`. Throws ParquetFormatError, and whatever
  * `read` rejects with.
  */
-export async function pagesWithRows(source: ChunkSource, span: RowSpan, marks: ChunkMarks): Promise<Uint8Array[]> {
+export async function pagesWithRows(
+  source: ChunkSource,
+  span: Pick<ChunkCut, 'start' | 'count'>,
+  marks: ChunkMarks,
+): Promise<Uint8Array[]> {
   const { chunk, repetitionMax } = source
   const window = new PageWindow(source)
   const mark = marks.rows.findLastIndex(row => row <= span.start)
@@ -170,9 +173,14 @@ export function entriesIn(pages: readonly Pick<StoredPage, 'struct'>[]): number 
   return pages.reduce((sum, { struct }) => sum + Math.max(0, levelsIn(struct)), 0)
 }
 
+/** The encoding of the values of a data page. */
+export function encodingOf(header: ThriftStruct): number | undefined {
+  const v2 = structField(header, pageHeader.dataV2)
+  return v2 === undefined ? numberField(structField(header, pageHeader.data) ?? new Map(), 2) : numberField(v2, 4)
+}
+
 export function usesDictionary({ struct }: Pick<StoredPage, 'struct'>): boolean {
-  const v2 = structField(struct, pageHeader.dataV2)
-  const form = v2 === undefined ? numberField(structField(struct, pageHeader.data) ?? new Map(), 2) : numberField(v2, 4)
+  const form = encodingOf(struct)
   return form === encoding.plainDictionary || form === encoding.rleDictionary
 }
 

@@ -98,6 +98,32 @@ export function readDeltas(
   return cursor.at
 }
 
+/**
+ * Returns `bytes` with miniblocks of 32 values in the DELTA_BINARY_PACKED that begins at `at`. The packed bits stay as they are: a large
+ * miniblock is several small ones of its width.
+ */
+export function splitMiniblocks(bytes: Uint8Array, at: number): Uint8Array {
+  if (at === bytes.length) return bytes
+  const cursor = new Cursor(bytes, at, bytes.length)
+  const blockValues = cursor.count()
+  const parts = [bytes.subarray(0, cursor.at)]
+  const miniblocks = cursor.count()
+  const [count, pieces] = [blockValues / 32, blockValues / 32 / miniblocks]
+  if (!Number.isInteger(pieces) || pieces < 1 || count >= 128 * 128) throw new RangeError('damaged block sizes')
+  parts.push(count < 128 ? Uint8Array.of(count) : Uint8Array.of(count | 128, count >> 7))
+  let copied = cursor.at
+  let left = cursor.count() - 1
+  for (cursor.zigzag(); left > 0; left -= blockValues) {
+    cursor.zigzag()
+    const widthsAt = cursor.skip(miniblocks, miniblocks)
+    const widths = new Uint8Array(count).map((_, piece) => bytes[widthsAt + Math.floor(piece / pieces)]!)
+    parts.push(bytes.subarray(copied, widthsAt), widths)
+    copied = cursor.at
+    cursor.skip(4 * widths.reduce((sum, width) => sum + width, 0), 0)
+  }
+  return Buffer.concat([...parts, bytes.subarray(copied)])
+}
+
 /** Decodes a miniblock to `words[to…]`; `words[to - 1]` must hold the preceding value. The cursor holds the block's minimum delta. */
 function addDeltas(cursor: Cursor, from: number, width: number, count: number, words: Int32Array, to: number): void {
   const { bytes, view, low: min } = cursor

@@ -4,9 +4,10 @@
  *
  * Source: parquet.thrift (PageHeader, DataPageHeaderV2, CompressionCodec); Parquet format, "Data Pages", "Compression".
  */
-import { gunzipSync, zstdDecompressSync } from 'node:zlib'
+import { brotliDecompressSync, gunzipSync, zstdDecompressSync } from 'node:zlib'
 import { CODEC_SNAPPY } from '../../../protocol/records/batch.ts'
 import { compressSnappyBlock, decompress, isOneZstdFrame } from '../../../protocol/records/compression.ts'
+import { decompressLz4Block } from '../../../protocol/records/lz4-frame.ts'
 import { checkedZstdFrame, sizedZstdContent } from '../../../protocol/records/zstd-contexts.ts'
 import { release } from '../release.ts'
 import { numberField, patched, readThriftPrefix, structField, thriftType, i32Field, writeThriftStruct } from './thrift-compact.ts'
@@ -17,12 +18,13 @@ export type PageCompression = 'none' | 'snappy' | 'zstd'
 
 /** Numbers of CompressionCodec in parquet.thrift. */
 const parquetCodec = { none: 0, snappy: 1, gzip: 2, zstd: 6 } as const
+const [codecBrotli, codecLz4Raw] = [4, 7]
 export const codecUncompressed = parquetCodec.none
 export const codecZstd = parquetCodec.zstd
 
 const readableCodecs: ReadonlySet<number> = new Set(Object.values(parquetCodec))
 
-/** Whether pages in this codec can be decompressed here. Pages in other codecs (Brotli, LZ4) are left to the library. */
+/** Whether pages in this codec are usually decompressed here. Pages in other codecs (Brotli, LZ4) are left to the library. */
 export function isReadableCodec(codec: number): boolean {
   return readableCodecs.has(codec)
 }
@@ -89,7 +91,7 @@ export function plainBytesOf(chunk: Uint8Array): number {
   return pagesOf(chunk).reduce((sum, { struct }) => sum + Math.max(0, numberField(struct, pageHeader.uncompressedBytes) ?? 0), 0)
 }
 
-/** Body of one page in a codec for which `isReadableCodec` holds; `body` itself if it is not compressed. Throws as `decompressPages`. */
+/** Body of one page; `body` itself if it is not compressed. Throws as `decompressPages`. */
 export function plainBody(struct: ThriftStruct, body: Uint8Array, codec: number): Uint8Array {
   if (codec === parquetCodec.none) return body
   const size = numberField(struct, pageHeader.uncompressedBytes) ?? -1
@@ -121,12 +123,21 @@ function decompressed(bytes: Uint8Array, codec: number, size: number): Uint8Arra
       return gunzipSync(bytes, room)
     case parquetCodec.snappy:
       return decompress(CODEC_SNAPPY, bytes, { maxBytes: size })
+    case codecBrotli:
+      return brotliDecompressSync(bytes, room)
+    case codecLz4Raw:
+      return decompressLz4Block(bytes, size)
     default:
       throw new RangeError(`codec ${codec} is not supported`)
   }
 }
 
 const nothing = new Uint8Array(0)
+
+/** The header and the body of a page that gets another body, which is not compressed. */
+export function plainPage(struct: ThriftStruct, body: Uint8Array): Uint8Array[] {
+  return [page(struct, body, body.length, 0).header, body]
+}
 
 function page(struct: ThriftStruct, body: Uint8Array, uncompressedBytes: number, originalBytes: number): Page {
   const v2 = structField(struct, pageHeader.dataPageV2)

@@ -37,15 +37,24 @@ export function withElements(footer: ParquetFooter, change: (element: ThriftStru
   return withSchema(footer, elements)
 }
 
-/** The greatest repetition level of each leaf. Throws ParquetFormatError. */
-export function repetitionLevels(footer: ParquetFooter): number[] {
-  const levels: number[] = []
-  const open: { left: number; readonly level: number }[] = []
+export interface LeafLevels {
+  readonly repetitionMax: number
+  readonly definitionMax: number
+}
+
+/** The greatest levels of each leaf. Throws ParquetFormatError. */
+export function leafLevels(footer: ParquetFooter): LeafLevels[] {
+  const levels: LeafLevels[] = []
+  const open: { left: number; readonly level: LeafLevels }[] = []
   for (const element of structList(footer.metadata, SCHEMA).slice(1)) {
     while (open.at(-1)?.left === 0) open.pop()
     const parent = open.at(-1)
     if (parent !== undefined) parent.left--
-    const level = (parent?.level ?? 0) + Number(numberField(element, schemaElement.repetition) === repetition.repeated)
+    const kind = numberField(element, schemaElement.repetition)
+    const level = {
+      repetitionMax: (parent?.level.repetitionMax ?? 0) + Number(kind === repetition.repeated),
+      definitionMax: (parent?.level.definitionMax ?? 0) + Number(kind !== repetition.required),
+    }
     if (childrenOf(element) === 0) levels.push(level)
     else open.push({ left: childrenOf(element), level })
     if (open.length > DEPTH_MAX) throw new ParquetFormatError(`the schema of a Parquet file has more than ${DEPTH_MAX} levels`)
