@@ -37,6 +37,7 @@ import { inheritedAfter, withInherited } from './inherited-configs.ts'
 import { newTopic, usedTopic } from './new-topic.ts'
 import type { TopicSpec } from './new-topic.ts'
 import { whyNotPublished } from './published-topics.ts'
+import { levelError } from './level-error.ts'
 import { shardsError } from './shards.ts'
 import { canonicalConfigs, configsWithoutEffect, isOwnConfig, topicConfigProblem } from './topic-configs.ts'
 import { topicRules, withDefaults } from './topic-defaults.ts'
@@ -160,7 +161,7 @@ export class Topics {
     if (options.validateOnly === true) {
       const built = build(journal.state)
       if ('kind' in built) return built.reason
-      return shardsError(journal.state, null, built) ?? { kind: 'ok', topic: built }
+      return shardsError(journal.state, null, built) ?? levelError(journal.state, configs) ?? { kind: 'ok', topic: built }
     }
     const planned = build(journal.state)
     if ('kind' in planned && options.isByUse) return planned.reason
@@ -173,8 +174,8 @@ export class Topics {
       state => {
         const built = build(state)
         if ('kind' in built) return built
-        const badShards = shardsError(state, null, built)
-        if (badShards !== null) return proposalOf(badShards)
+        const refusal = shardsError(state, null, built) ?? levelError(state, configs)
+        if (refusal !== null) return proposalOf(refusal)
         const chosen = createdOn(state, built, spec.assignments)
         return chosen ?? [{ type: 'topic-created', topic: built, ...this.#deps.member?.place(built) }]
       },
@@ -341,8 +342,8 @@ export class Topics {
       const growth = { before: lengthOf(topic.configs), after: lengthOf(own), ownerBefore: topic.configsOwner, owner: options.owner }
       const tooMuch = configsGrowthProblem(state, growth)
       if (tooMuch !== null) return error(KafkaError.POLICY_VIOLATION, tooMuch)
-      const badShards = shardsError(state, topic, withConfigs(topic, own))
-      if (badShards !== null) return badShards
+      const refusal = shardsError(state, topic, withConfigs(topic, own)) ?? levelError(state, own)
+      if (refusal !== null) return refusal
       const inherited = inheritedAfter(topic, own, this.#deps.config)
       return [{ type: 'topic-configs-set', id: topic.id, configs: own, ...inherited, ...ownerAfter(growth) }]
     }

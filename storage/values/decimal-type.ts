@@ -35,3 +35,11 @@ export function digitsOf(type: DecimalType): Digits {
   const comma = type.indexOf(',')
   return { precision: Number(type.slice('decimal('.length, comma)), scale: Number(type.slice(comma + 1, -1)) }
 }
+
+/** Returns the smallest decimal that holds the values of both types, or null if there is none. */
+export function widerDecimal(first: string, second: string): DecimalType | null {
+  const [a, b] = [parsedDigits(first), parsedDigits(second)]
+  if (a === null || b === null) return null
+  const scale = Math.max(a.scale, b.scale)
+  return decimalType(Math.max(a.precision - a.scale, b.precision - b.scale) + scale, scale)
+}

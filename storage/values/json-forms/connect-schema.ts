@@ -5,7 +5,7 @@ import type { Shape } from '../field-node.ts'
 import type { LeafType } from '../leaf-column.ts'
 import { pathLengthMax } from '../schema-growth.ts'
 import type { SqlType } from '../sql-types.ts'
-import { hintFor } from './hints.ts'
+import { hintFor, isTextHint } from './hints.ts'
 import type { Hint } from './hints.ts'
 
 export type Declaration =
@@ -60,7 +60,7 @@ export function declarationOf(schema: unknown, hints: readonly Hint[], path: str
   const primitive = primitives.get(type)
   if (primitive !== undefined) return hint === undefined || hint.type === 'map' ? scalar(primitive) : { ...hint, type: hint.type }
   if (type !== 'array' && type !== 'map' && type !== 'struct') return null
-  if (hint?.type === 'string') return scalar('string')
+  if (isTextHint(hint)) return scalar('string')
   if (depth + 3 > pathLengthMax) return scalar('string', { sqlType: 'JSON' })
   if (type === 'array') {
     const element = declarationOf(items, hints, path, depth + 2)

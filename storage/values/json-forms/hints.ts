@@ -10,6 +10,8 @@ export interface Hint {
   readonly encoding?: Encoding
   /** The scale of the integers that represent decimals, if it differs from the scale of `type`. */
   readonly scale?: number
+  /** For a STRING column that takes only scalars, so that a list stays a list. `time`: they are times of day. */
+  readonly scalars?: 'any' | 'time'
   /** Set if the hint comes from the schema in the message, not from the config. */
   readonly isDeclared?: true
 }
@@ -17,13 +19,23 @@ export interface Hint {
 /** `unscaled`: a decimal as a whole number. `scaled`: Debezium's object of `scale` and `value`. */
 export type Encoding = 'seconds' | 'millis' | 'micros' | 'nanos' | 'days' | 'base64' | 'unscaled' | 'scaled'
 
-const hintsMax = 100
+export type HintPair = readonly [path: string, type: string]
+
+export const HINTS = 'bayou.value.json.hints'
+
+const hintsMax = 1000
+/** The most that release 0.11.0 reads. */
+const oldHintsMax = 100
 const pathLengthMax = 300
 
 const named: ReadonlyMap<string, Omit<Hint, 'path'>> = new Map([
   ['text', { type: 'string' }],
+  ['string', { type: 'string', scalars: 'any' }],
+  ['time', { type: 'string', scalars: 'time' }],
   ['map', { type: 'map' }],
+  ['int', { type: 'integer' }],
   ['bigint', { type: 'long' }],
+  ['float', { type: 'float' }],
   ['double', { type: 'double' }],
   ['timestamp', { type: 'timestamp' }],
   ['epoch-seconds', { type: 'timestamp', encoding: 'seconds' }],
@@ -37,6 +49,21 @@ const named: ReadonlyMap<string, Omit<Hint, 'path'>> = new Map([
 /** Splits the config at the commas that are not within a decimal type. Returns at most one item more than a topic may have. */
 export function hintItems(text: string): string[] {
   return text.trim() === '' ? [] : text.split(/,(?!\s{0,9}\d{1,9}\s{0,9}\))/, hintsMax + 1)
+}
+
+export function pairsIn(text = ''): HintPair[] {
+  return hintItems(text).map(pairOf)
+}
+
+export function pairOf(item: string): HintPair {
+  const colon = item.lastIndexOf(':')
+  return [
+    item.slice(0, colon).trim(),
+    item
+      .slice(colon + 1)
+      .replaceAll(/\s/g, '')
+      .toLowerCase(),
+  ]
 }
 
 /** Returns the hints, or what is wrong with them. */
@@ -68,6 +95,16 @@ function typeOf(name: string): Omit<Hint, 'path'> | null {
   return name.startsWith('base64-') ? { type, encoding: 'base64' } : { type }
 }
 
+/** Whether release 0.11.0 reads these hints. If it does not know one, it ignores all. */
+export function areOldHints(hints: readonly Hint[]): boolean {
+  return hints.length <= oldHintsMax && hints.every(({ type, scalars }) => type !== 'integer' && type !== 'float' && scalars === undefined)
+}
+
+/** Whether the field is one STRING column, in which lists and objects are JSON text. */
+export function isTextHint(hint: Hint | undefined): boolean {
+  return hint?.type === 'string' && hint.scalars === undefined
+}
+
 /** The scale with which decimals are written. Their column may have a larger one. */
 export function writtenScale({ scale, type }: Hint): number {
   return scale ?? (isDecimal(type) ? digitsOf(type).scale : 0)
@@ -80,6 +117,7 @@ export function hintFor(hints: readonly Hint[], name: string): Hint | undefined 
 
 /** Matches without backtracking, since the names come from messages and could make that very slow. */
 function matches(pattern: string, name: string): boolean {
+  if (!pattern.includes('*')) return pattern === name
   if (!name.endsWith(pattern.slice(pattern.lastIndexOf('*') + 1).replace(/^\./, ''))) return false
   /** Whether the pattern so far matches the first i characters. */
   let ends = new Uint8Array(name.length + 1).fill(1, 0, 1)

@@ -16,12 +16,12 @@ import type { TypedColumns } from '../typed-columns.ts'
 import { isChangeEvent } from './change-event.ts'
 import { byPriority, shapeOf } from './connect-schema.ts'
 import type { Declaration } from './connect-schema.ts'
-import { hintFor } from './hints.ts'
+import { hintFor, isTextHint } from './hints.ts'
 import type { Hint } from './hints.ts'
 import { IdKeys } from './id-keys.ts'
 import { hasOnlyIds, hasScalar, treeOf } from './json-tree.ts'
 import type { JsonValue } from './json-tree.ts'
-import { isNumeric, newScan, scalarReader, scalarType, scanTime } from './scalar-readers.ts'
+import { clockReader, isNumeric, newScan, scalarReader, scalarType, scanTime } from './scalar-readers.ts'
 import { Slot, newMember } from './slot.ts'
 import type { Member } from './slot.ts'
 import { holds, strayShape } from './strays.ts'
@@ -291,7 +291,7 @@ export class Slots {
     if (!(node instanceof FieldNode)) return node
     const hint = hintFor(this.#hints, name)
     let inner = node
-    while (inner.type === 'list' && hint?.type !== 'string') inner = inner.element
+    while (inner.type === 'list' && !isTextHint(hint)) inner = inner.element
     if (hint === undefined || hint.type === inner.type) return node
     return shape === null ? null : this.#schema.column(parent, field, shape)
   }
@@ -302,7 +302,7 @@ export class Slots {
   #shapeOf(value: JsonValue, name: string, depth: number): Shape {
     const hint = hintFor(this.#hints, name)
     const first = value.items.find(item => item.value.hasScalar)?.value
-    if (hint?.type === 'string' || (first !== undefined && depth + 2 > pathLengthMax)) return 'string'
+    if (isTextHint(hint) || (first !== undefined && depth + 2 > pathLengthMax)) return 'string'
     if (value.kind === kind.array && name === connectFields && !this.takesStrays) return 'string'
     if (value.kind === kind.array) return { element: this.#shapeOf(first!, name, depth + 2) }
     if (hint !== undefined && hint.type !== 'map') return hint.type
@@ -338,6 +338,7 @@ export class Slots {
     slot.column = this.#leafOf(node)
     const onTime = hint?.isDeclared === true ? undefined : (found: TimeKind): void => this.#noteZone(slot, found)
     slot.read = scalarReader(slot.column.type, hint, onTime)
+    if (hint?.scalars === 'time') slot.read = clockReader(isTime => this.#schema.noteSqlType(node, isTime ? 'TIME' : 'plain'))
     return slot
   }
 

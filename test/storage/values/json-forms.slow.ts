@@ -305,6 +305,6 @@ test('paths of hints', () => {
     { path: 'a:b', type: 'decimal(5,1)' },
     { path: 'c', type: 'map' },
   ])
-  for (const text of ['a', ':map', 'a:map,', 'a:decimal(39,0)', 'a:constructor', `${'a'.repeat(301)}:map`, 'a:map,'.repeat(100) + 'a:map'])
+  for (const text of ['a', ':map', 'a:map,', 'a:decimal(39,0)', 'a:constructor', `${'a'.repeat(301)}:map`, 'a:map,'.repeat(1000) + 'a:map'])
     assert.equal(typeof parseHints(text), 'string', text)
 })

@@ -1,4 +1,5 @@
 /** Plans a declared derived topic, which the operations of `bayou derive` then create or alter. */
+import { HINTS } from '../../../../storage/values/json-forms/hints.ts'
 import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { DerivedDeclaration } from '../../../declarations/declarations.ts'
@@ -13,7 +14,6 @@ import { routes } from '../contract/routes.ts'
 import type { Input } from '../contract/routes.ts'
 import { inJob } from '../derived/define.ts'
 import { derivedOperations, requireWrites, takeOver } from '../derived/operations.ts'
-import { HINTS } from '../derived/altered-hints.ts'
 import { checkedInput } from '../kafka/input.ts'
 import { InvalidEntry, changeText } from './plan.ts'
 import type { Plan, PlanContext } from './plan.ts'

@@ -1,21 +1,19 @@
 /** Updates the type hints of a derived topic when its query changes (ADR 24). */
-import { decimalType, parsedDigits } from '../../../../storage/values/decimal-type.ts'
-import { hintItems } from '../../../../storage/values/json-forms/hints.ts'
+import { widerDecimal } from '../../../../storage/values/decimal-type.ts'
+import { HINTS, hintItems, pairOf, pairsIn } from '../../../../storage/values/json-forms/hints.ts'
+import type { HintPair } from '../../../../storage/values/json-forms/hints.ts'
 import { passesMessages } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { rowFieldsOf } from '../../../topics/row-fields.ts'
 
-export type HintPair = readonly [path: string, type: string]
-
-export const HINTS = 'bayou.value.json.hints'
-
 /** The types of DuckDB that hints stand for, besides decimals. */
 const STATED: readonly (readonly [hint: RegExp, type: RegExp])[] = [
-  [/^text$/, /^VARCHAR$/],
+  [/^(text|string)$/, /^VARCHAR$/],
+  [/^time$/, /^TIME$/],
   [/^map$/, /^MAP$/],
   [/^base64$/, /^BLOB$/],
-  [/^bigint$/, /^(\w+INT|U?INTEGER)$/],
-  [/^double$/, /^(FLOAT|DOUBLE)$/],
+  [/^(big)?int$/, /^(\w+INT|U?INTEGER)$/],
+  [/^(float|double)$/, /^(FLOAT|DOUBLE)$/],
   [/^(timestamp|epoch-\w+)$/, /^(TIMESTAMP|DATE)/],
 ]
 
@@ -43,14 +41,6 @@ export function holdsDecimal(hint = '', other = ''): boolean {
   return widerDecimal(hint, other) === hint
 }
 
-/** Returns the smallest decimal that holds the values of both types, or null if there is none. */
-export function widerDecimal(first: string, second: string): string | null {
-  const [a, b] = [parsedDigits(first), parsedDigits(second)]
-  if (a === null || b === null) return null
-  const scale = Math.max(a.scale, b.scale)
-  return decimalType(Math.max(a.precision - a.scale, b.precision - b.scale) + scale, scale)
-}
-
 /** A column of text would hold numbers too, so it needs a hint to become numeric. */
 function numberHint(former: string, type: string): string | undefined {
   return former === 'text' ? ['bigint', 'double'].find(hint => states(hint, type)) : undefined
@@ -67,19 +57,4 @@ function typesOf(plan: Plan): Map<string, string> {
 /** The hints of the sources whose messages the query passes on whole. */
 function inheritedBy(plan: Plan): HintPair[] {
   return passesMessages(plan) ? plan.sources.flatMap(({ configs }) => pairsIn(configs[HINTS])) : []
-}
-
-export function pairsIn(text = ''): HintPair[] {
-  return hintItems(text).map(pairOf)
-}
-
-export function pairOf(item: string): HintPair {
-  const colon = item.lastIndexOf(':')
-  return [
-    item.slice(0, colon).trim(),
-    item
-      .slice(colon + 1)
-      .replaceAll(/\s/g, '')
-      .toLowerCase(),
-  ]
 }

@@ -56,7 +56,8 @@ function jsonOf(outline: Outline, path: readonly string[], hints: readonly Hint[
 }
 
 /** Returns a value that a hint accepts. */
-function fitting({ type, encoding }: Hint): string {
+function fitting({ type, encoding, scalars }: Hint): string {
+  if (scalars === 'time') return '"00:00:00"'
   if (encoding === 'base64') return '"AA=="'
   if (type === 'string' || (type === 'timestamp' && encoding === undefined)) return SCALARS[type]
   return '0'

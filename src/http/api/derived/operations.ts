@@ -1,4 +1,5 @@
 /** Operations on derived topics (docs/DERIVED.md). Kafka has no API for them. */
+import { HINTS } from '../../../../storage/values/json-forms/hints.ts'
 import { failedRecordOf, isDerived } from '../../../../storage/journal/derivations.ts'
 import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
@@ -21,7 +22,6 @@ import type { DerivedTopic, derivedRoutes } from '../contract/derived.ts'
 import type { Checked } from '../contract/routes.ts'
 import { invalid } from '../kafka/calls.ts'
 import type { Operations } from '../kafka/calls.ts'
-import { HINTS } from './altered-hints.ts'
 import { changeDerivation, derivationIn, inState } from './changes.ts'
 import type { Change } from './changes.ts'
 import { define, inJob, queryOf, startsOf } from './define.ts'

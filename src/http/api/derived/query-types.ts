@@ -1,6 +1,8 @@
 /** Computes type hints so that a derived topic's table has the column types of its query, and warns where that is not possible. */
 import { isDeepStrictEqual } from 'node:util'
-import { hintFor, parseHints } from '../../../../storage/values/json-forms/hints.ts'
+import { widerDecimal } from '../../../../storage/values/decimal-type.ts'
+import { HINTS, hintFor, pairOf, pairsIn, parseHints } from '../../../../storage/values/json-forms/hints.ts'
+import type { HintPair } from '../../../../storage/values/json-forms/hints.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isTimeType } from '../../../../storage/values/sql-types.ts'
 import type { FieldSqlType } from '../../../../storage/values/sql-types.ts'
@@ -11,8 +13,7 @@ import type { Definition, Leaf } from '../../../sql/derive/calls.ts'
 import { passesMessages, planOf } from '../../../sql/derive/plan.ts'
 import type { Plan, SourceShape, UsedField } from '../../../sql/derive/plan.ts'
 import { folded } from '../../../sql/sql-text.ts'
-import { HINTS, holdsDecimal, pairOf, pairsIn, widerDecimal } from './altered-hints.ts'
-import type { HintPair } from './altered-hints.ts'
+import { holdsDecimal } from './altered-hints.ts'
 
 /** The hint that the rows from each source need for a path: null if they need none, and undefined if they have no such field. */
 type Need = readonly [path: string, hints: readonly (string | null | undefined)[]]
@@ -139,9 +140,8 @@ function typesByPath(text = ''): (path: string) => string | undefined {
 export function hintsText(hints: readonly (readonly [string, string])[], text = ''): string {
   const [typeOf, own] = [typesByPath(text), parseHints(text)]
   const added = hints.filter(([path]) => typeOf(path) === undefined && /^[^,:\s][^,]{0,298}(?<!\s)$/.test(path)).map(hint => hint.join(':'))
-  return [...(text.trim() === '' ? [] : [text]), ...added.slice(0, HINTS_MAX - (typeof own === 'string' ? HINTS_MAX : own.length))].join(
-    ',',
-  )
+  const room = typeof own === 'string' ? 0 : Math.max(0, HINTS_MAX - own.length)
+  return [...(text.trim() === '' ? [] : [text]), ...added.slice(0, room)].join(',')
 }
 
 /** Returns the SQL types of times and intervals that these sources have in common. */

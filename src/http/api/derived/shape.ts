@@ -2,6 +2,7 @@
  * Derives the shape of a derived topic from its definition: its partitions, its configs, and whether deletes reach it. `create`, `alter`
  * and the dry run show the shape (ADR 24).
  */
+import { HINTS } from '../../../../storage/values/json-forms/hints.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { withDefaults, topicRules } from '../../../topics/topic-defaults.ts'
@@ -14,7 +15,7 @@ import type { Plan } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
-import { HINTS, alteredHints } from './altered-hints.ts'
+import { alteredHints } from './altered-hints.ts'
 import { limitWarnings, roomFor } from './column-limit.ts'
 import { filtersStates, lostChanges, lostDeletes } from './deletes.ts'
 import type { Loss } from './deletes.ts'

@@ -1,0 +1,14 @@
+/** Refuses configs that the previous release would misread, as long as the cluster can still be rolled back to it. */
+import { KafkaError } from '../../protocol/errors.ts'
+import { columnsLevel } from '../../storage/journal/cluster-changes.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
+import { HINTS, areOldHints, parseHints } from '../../storage/values/json-forms/hints.ts'
+import { topicError } from './topic-outcome.ts'
+import type { TopicError } from './topic-outcome.ts'
+
+export function levelError({ level }: Pick<JournalState, 'level'>, configs: Readonly<Record<string, string>>): TopicError | null {
+  const hints = level < columnsLevel ? parseHints(configs[HINTS] ?? '') : []
+  if (typeof hints === 'string' || areOldHints(hints)) return null
+  const needs = `The hints int, float, string and time, and more than 100 hints, need journal level ${columnsLevel}`
+  return topicError(KafkaError.INVALID_CONFIG, `${needs}, but the cluster has level ${level}.`)
+}
