@@ -2,7 +2,7 @@
  * Splits a stream of bytes into lines. It drops LF or CRLF at their ends and a byte-order mark at the start. After the mark of UTF-16 it
  * converts the text to UTF-8. All other bytes stay.
  */
-import { TextDecoder } from 'node:util'
+import type { TextDecoder } from 'node:util'
 import { markedEncoding } from '../config/text-file.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 
@@ -47,7 +47,7 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>, bytesMax = LINE_BY
 /** Drops a byte-order mark. Converts the text to UTF-8 if the mark or else `encoding` names another encoding. Throws ApiError. */
 export async function* asUtf8(chunks: AsyncIterable<Buffer>, encoding?: string): AsyncGenerator<Buffer> {
   let head: Buffer | null = Buffer.alloc(0)
-  let decoder = encoding === undefined ? null : new TextDecoder(encoding, { fatal: true })
+  let decoder = encoding === undefined ? null : await decoderOf(encoding)
   for await (let chunk of chunks) {
     if (head !== null) {
       chunk = head = Buffer.concat([head, chunk])
@@ -55,13 +55,18 @@ export async function* asUtf8(chunks: AsyncIterable<Buffer>, encoding?: string):
       if (head.length < 3 && (head[0] ?? 0xff) >= 0xef) continue
       const marked = markedEncoding(head)
       if (marked === 'utf-8') chunk = head.subarray(3)
-      if (marked !== null) decoder = marked === 'utf-8' ? null : new TextDecoder(marked, { fatal: true })
+      if (marked !== null) decoder = marked === 'utf-8' ? null : await decoderOf(marked)
       head = null
     }
     yield decoder === null ? chunk : decoded(decoder, chunk)
   }
   if (head !== null && markedEncoding(head) === null) yield decoder === null ? head : decoded(decoder, head)
   if (decoder !== null) yield decoded(decoder)
+}
+
+/** Node's own decoder has other tables than the WHATWG standard for Korean and Chinese code pages (nodejs/node#61041). */
+async function decoderOf(encoding: string): Promise<TextDecoder> {
+  return new (await import('@exodus/bytes/encoding.js')).TextDecoder(encoding, { fatal: true })
 }
 
 /** Without a chunk, the input has ended. */

@@ -9,6 +9,8 @@ import type { Pair } from './arguments.ts'
 import type { Client } from './client/client.ts'
 import { usageError } from './failure.ts'
 import { dateOrders } from './files/csv-readings.ts'
+import { escapeForms } from './files/csv-escapes.ts'
+import { filesOf } from './files/folders.ts'
 import { formats } from './files/formats.ts'
 import { checkedInputs, progressOf } from './files/inputs.ts'
 import type { Input, InputOptions } from './files/inputs.ts'
@@ -27,7 +29,6 @@ interface Options extends InputOptions {
   readonly key?: string
   readonly header?: readonly Pair[]
   readonly partition?: number
-  readonly encode?: boolean
   readonly message?: string
 }
 
@@ -39,7 +40,7 @@ const HEADER_OVERHEAD = 20
 export function produce(command: Command, cli: Cli): void {
   command
     .argument('<topic>', 'topic to write to')
-    .argument('[files...]', 'CSV, TSV, JSON Lines, JSON or Parquet files, also gzipped (default: standard input)')
+    .argument('[files...]', 'CSV, TSV, JSON Lines, JSON or Parquet files, also gzipped, or folders of them (default: standard input)')
     .option('-k, --key <key>', 'key for every record that has no key of its own')
     .option('-K, --key-separator <string>', String.raw`split each line into a key and a value at this separator; use \t for a tab`)
     .option('-H, --header <name=value>', 'header to add to every record (repeatable)', pairs)
@@ -71,6 +72,7 @@ export function produce(command: Command, cli: Cli): void {
     .option('--encoding <name>', 'code page of text that is not UTF-8, such as windows-1252', encodingName)
     .addOption(ofColumns('--key-column <column>', 'also use this column as the record key'))
     .addOption(ofColumns('--timestamp-column <column>', 'also use this column as the record timestamp'))
+    .option('--infer-types', "Parquet: do not set the topic's type hints to the types of the files")
     .addOption(new Option('--csv', 'same as --format csv').conflicts('keySeparator'))
     .addOption(ofCsv('--delimiter <string>', 'field delimiter (default: detect comma, semicolon, tab or pipe)'))
     .addOption(
@@ -81,6 +83,7 @@ export function produce(command: Command, cli: Cli): void {
     .addOption(ofCsv('--header-line <number>', 'line of the header row; the lines above it are skipped').argParser(wholeNumber))
     .addOption(ofCsv('--decimal <char>', 'decimal separator ("." or ","), for ambiguous numbers').choices(['.', ',']))
     .addOption(withChoices(ofCsv('--date-order <order>', 'order of day, month and year, for ambiguous dates'), dateOrders))
+    .addOption(withChoices(ofCsv('--escapes <form>', 'where a backslash escapes the next character'), escapeForms))
     .addOption(ofCsv('--null <text>', 'cell that stands for a missing value in any column (repeatable)').argParser(repeated))
     .addOption(ofCsv('--text <column>', 'send this column as text even if it has numbers or dates (repeatable)').argParser(repeated))
   onBroker(command, cli, (session, options: Options, topic: string) => run(session, options, topic, command.args.slice(1)))
@@ -117,7 +120,11 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
   const encoders = options.encode === true ? await encodersOf(api, topic, schemas!, options.message) : null
   const schemaCheck = options.encode === undefined ? new SchemaCheck(topic, schemas!, text => terminal.warn(text)) : null
   await using cleanup = new AsyncDisposableStack()
-  const sources = (paths.length > 0 ? paths : ['-']).map(path => cleanup.use(new Source(path === '-' ? null : path)))
+  const sources: Source[] = []
+  for (const path of paths.length > 0 ? paths : ['-']) {
+    const files = path === '-' ? [null] : await filesOf(path)
+    for (const file of files) sources.push(cleanup.use(new Source(file, file === null || file === path ? null : path)))
+  }
   const sender = new Sender(api, topic, options)
   const sent = (): string => `${counted(sender.records, 'record')} (${bytesText(sender.bytes)})`
   const isTyped = terminal.streams.stdin.isTTY === true && sources.some(({ path }) => path === null)
@@ -126,7 +133,7 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
     if (options.records !== true) schemaCheck?.add([{ key: options.key ?? null, value: Buffer.from('{}') }], sender.headers)
     terminal.note('Type one record per line. Press Ctrl-D to finish.')
   }
-  for (const input of await checkedInputs(sources, options, { api, terminal, detail })) {
+  for (const input of await checkedInputs(sources, options, { api, terminal, topic, detail })) {
     const { source, unit, warn } = input
     terminal.progress(isTyped ? null : () => `Sent ${sent()}${source.isRepeatable ? ` of ${progressOf(source)}` : ''}`)
     const keyed = withKey(input.entries(), options.key)

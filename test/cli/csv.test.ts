@@ -23,11 +23,11 @@ async function load(inputs: readonly (string | Buffer)[], { known = {}, chunkByt
     const chunks = Array.from({ length: Math.ceil(bytes.length / chunkBytes) }, (_, at) =>
       bytes.subarray(at * chunkBytes, (at + 1) * chunkBytes),
     )
-    readers.push(await files.add(() => asUtf8(Readable.from(chunks)), null, warn))
+    readers.push((await files.add(() => asUtf8(Readable.from(chunks)), null, warn)).read)
   }
-  files.settle(warn)
+  const summary = files.settle(warn)
   const entries = (await Promise.all(readers.map(reader => Array.fromAsync(reader(Number, false))))).flat(2)
-  return { entries, warnings }
+  return { entries, warnings, summary }
 }
 
 /** The values, and then the warnings. */
@@ -51,6 +51,8 @@ test('the ways in which spreadsheets save a table give the same records', async 
 
 test('all cells of a column decide its type, and no digit is lost', async () => {
   assert.equal(await column(['1', '12345678901234567890']), '"1" "12345678901234567890"')
+  assert.equal(await column(['1750000000000000', '9007199254740991']), '1750000000000000 9007199254740991')
+  assert.equal(await column(['9007199254740992']), '"9007199254740992"')
   assert.equal(await column(['+4930123', '1']), '"+4930123" "1"')
   assert.equal(await column(['+1.5551234560', '+49.301234560']), '"+1.5551234560" "+49.301234560"')
   assert.equal(await column(['TRUE', 'false']), 'true false')
@@ -70,6 +72,7 @@ test('marks for a missing value are null, except in text', async () => {
   assert.equal(await column(['NA', '1', 'N/A', '#N/A', '\\N', 'NULL']), 'null 1 null null null null')
   assert.equal(await column(['2026-03-01', 'NA']), '"2026-03-01" null')
   assert.equal(await column(['FR', 'NA']), '"FR" "NA"')
+  assert.equal(await column(['FR', '\\N']), '"FR" null')
   assert.equal(await column(['-', '1', '-999'], { null: ['-', '-999'] }), 'null 1 null')
   assert.equal(await column(['FR', 'NA'], { null: ['NA'] }), '"FR" null')
   assert.deepEqual(await read('a,b\nNA,NA\n1,NA\n'), ['{"a":null,"b":null}', '{"a":1,"b":null}'])
@@ -96,7 +99,51 @@ test('dates become ISO 8601, and need an order that the file shows', async () =>
   assert.equal(await column(['01/02/2026', '3/4/69'], { dateOrder: 'mdy' }), '"2026-01-02" "1969-03-04"')
   assert.equal(await column(['1.2.10', '10.0.0.1', '2024.1.5', '31/02/2026']), '"1.2.10" "10.0.0.1" "2024.1.5" "31/02/2026"')
   await assert.rejects(column(['01/02/2026']), { message: /column a, day and month cannot be told apart/, hint: /--date-order/ })
-  await assert.rejects(column(['25-Mar-26']), { message: /column a, "25-Mar-26" in line 2 has a year of two digits/, hint: /--date-order/ })
+})
+
+test('years of two digits lie from 1969 to 2068, if only one order fits', async () => {
+  assert.equal(await column(['3/4/69', '3/25/68']), '"1969-03-04" "2068-03-25"')
+  assert.equal(await column(['25-Mar-26', '5-Mar-26']), '"2026-03-25" "2026-03-05"')
+  assert.equal(await column(['99/12/31', '00/01/02']), '"1999-12-31" "2000-01-02"')
+  assert.equal((await read('from,to\n25/03/26,13/02/2026\n'))[0], '{"from":"2026-03-25","to":"2026-02-13"}')
+  assert.match((await load(['sold\n3/25/26\n'], {})).summary, /sold \(date, with two-digit years from 1969 to 2068\)/)
+  for (const file of ['a\n25-Mar-26\n', 'a\n25/03/26\n', 'a\n3/4/26\n', 'a\n25-Mar-26\n01/02/26\n5-Mar-26\n', 'a,b\n25/03/26,3/25/2026\n'])
+    await assert.rejects(read(file), { message: /column a, day, month and year cannot be told apart/, hint: /--date-order/ }, file)
+})
+
+test('amounts and percentages are numbers as written, if all have one unit', async () => {
+  assert.equal(await column(['$4,000', '$950', '-$12', '$-3', '($1,200)', 'NA']), '4000 950 -12 -3 -1200 null')
+  assert.equal(await column(['93.5%', '+2%', '-0.5 %']), '93.5 2 -0.5')
+  assert.equal((await read('a;b\n1.200,50 €;R$ 7\n'))[0], '{"a":1200.50,"b":7}')
+  assert.match((await load(['price,share\n$5,7%\n'], {})).summary, /price \(number, without its \$\), share \(number, without its %\)/)
+  for (const odd of ['€5', '5', '$5 each'])
+    assert.match(await column(['$4', odd, '$6']), /^"\$4" ".+" "\$6" the column a is sent as text, because of/)
+  assert.match(await column(['2026-03-25%']), /^"2026-03-25%"/)
+  assert.equal((await read(`a\n${'$12\n'.repeat(2000)}12\n`))[0], '{"a":"$12"}')
+  for (const cell of ['$4.000', '4,000 €']) await assert.rejects(read(`a,b\n"${cell}",x\n`), /could be a decimal or a thousands separator/)
+})
+
+test('backslashes are escapes where Spark and databases write them', async () => {
+  const textsOf = async (file: string, options?: Options) => (await read(file, options)).map(json => JSON.parse(json).text)
+  const ofSpark = String.raw`1|"15\" screen|black"¶2|C:\dir\¶3|"C:\\dir|x\\"¶4|"q\\\""¶5|"\"¶\\"¶6|""¶`.replaceAll('¶', '\n')
+  for (const delimiter of [',', '\t'])
+    for (const chunkBytes of [3, 1000])
+      assert.deepEqual(await textsOf(`id|text\n${ofSpark}`.replaceAll('|', delimiter), { chunkBytes }), [
+        `15" screen${delimiter}black`,
+        'C:\\dir\\',
+        `C:\\dir${delimiter}x\\`,
+        'q\\"',
+        '"\n\\',
+        null,
+      ])
+  assert.deepEqual(await textsOf('id,text\n1,"C:\\dir\\"\n2,"say ""\\n"" now"\n'), ['C:\\dir\\', 'say "\\n" now'])
+
+  const ofCopy = 'id\ttext\n1\t"a\\tb\\\\\n2\t\\N\n3\t\\\\N\n'
+  assert.deepEqual(await textsOf(ofCopy, { escapes: 'all' }), ['"a\tb\\', null, '\\N'])
+  assert.deepEqual(await textsOf(ofCopy, { escapes: 'none' }), ['"a\\tb\\\\', null, '\\\\N'])
+  assert.deepEqual(await textsOf('id\ttext\n1\tC:\\temp\n2\tC:\\Users\n'), ['C:\\temp', 'C:\\Users'])
+  for (const file of [ofCopy, 'id,text\n1,"a\\\\b, c"\n'])
+    await assert.rejects(read(file), { message: /backslash could be an escape or a character in line 2/, hint: /--escapes all/ })
 })
 
 test('a file has one decimal mark', async () => {
@@ -104,6 +151,7 @@ test('a file has one decimal mark', async () => {
   assert.equal((await read('a;b\n45.125;0,05\n'))[0], '{"a":45125,"b":0.05}')
   assert.equal((await read('a\tb\n45.125\t1.200,5\n'))[0], '{"a":45125,"b":1200.5}')
   assert.equal((await read('a;b\n45;0,5\n'))[0], '{"a":45,"b":0.5}')
+  assert.equal((await read('a;b\n1,759;40,5\n'))[0], '{"a":1.759,"b":40.5}')
   assert.equal((await read('a\tb\tc\n45.125\t0.125\t2,3\n'))[0], '{"a":45.125,"b":0.125,"c":"2,3"}')
   assert.equal((await read('a,b\n45.125,x\n'))[0], '{"a":45.125,"b":"x"}')
   assert.equal((await read('a,b,c\n"1,200",9.5,"10,11"\n'))[0], '{"a":1200,"b":9.5,"c":"10,11"}')
@@ -404,6 +452,8 @@ test('a header may have figures', async () => {
   assert.equal((await read('0,1,label\n0.5,0.25,cat\n', { headerLine: 1 }))[0], '{"0":0.5,"1":0.25,"label":"cat"}')
   for (const file of ['land,2021,2022\nfr,1,3\n', 'land,2021-01-01\nfr,1\n', 'metric,50%,99.9%\nms,3,9\n', 'a,b\nx,y\n'])
     assert.equal((await read(file)).length, 1, `no warning for ${file}`)
+  for (const file of ['region,2025\nnorth,-2.5\n', 'region,2025\nnorth,"1,200.5"\n', 'region,size,2025\nnorth,4,120\n'])
+    assert.match((await read(file))[0]!, /"2025":[-\d]/)
   assert.equal((await read(',NA,1.5\n0,3,2.5\n'))[0], '{"index":0,"NA":3,"1.5":2.5}')
 })
 

@@ -39,7 +39,7 @@ test('every format gives the same records, from a file or a pipe, also gzipped',
     jsonl: values.join('\n'),
     json: JSON.stringify(JSON.parse(`[${values.join()}]`), null, 2),
     parquet: await parquet(
-      `FROM (VALUES (7, 'Köln, "]', TIMESTAMP '2013-01-01 10:00'), (8, NULL, TIMESTAMP '2013-01-02')) t(id, city, "at")`,
+      `FROM (VALUES (7, 'Köln, "]', TIMESTAMPTZ '2013-01-01 10:00:00Z'), (8, NULL, TIMESTAMPTZ '2013-01-02 00:00:00Z')) t(id, city, "at")`,
     ),
   }
   const expected = values.map(value => [String(JSON.parse(value).id), value, Date.parse(JSON.parse(value).at)])
@@ -64,7 +64,7 @@ test('the types of Parquet keep their values', async () => {
     ['[0.1::FLOAT, 2, NULL]', '[0.1,2.0,null]'],
     [`'-inf'::DOUBLE`, '"-Infinity"'],
     [`DATE '1500-03-01'`, '"1500-03-01"'],
-    [`TIMESTAMP_NS '2026-03-01 10:00:00.000000007'`, '"2026-03-01T10:00:00.000000007Z"'],
+    [`TIMESTAMP_NS '2026-03-01 10:00:00.000000007'`, '"2026-03-01T10:00:00.000000007"'],
     [`TIME '10:00:01.5'`, '"10:00:01.500"'],
     [`'00112233-4455-6677-8899-aabbccddeeff'::UUID`, '"00112233-4455-6677-8899-aabbccddeeff"'],
     [`{b: 'a'::BLOB, m: MAP {1: true}}`, '{"b":"YQ==","m":{"1":true}}'],
@@ -87,6 +87,8 @@ test('a fault in any file is refused before the first record', async () => {
   const cases: [string, RegExp][] = [
     [join(folder, 'absent.csv'), /cannot read .*absent\.csv: ENOENT/],
     [file('a.xlsx', 'PK\u0003\u0004'), /a\.xlsx: the input is a ZIP archive/],
+    [file('a.orc', 'ORC\u0011\0\0\n'), /a\.orc: the input is an ORC file/],
+    [file('a.tar.gz', gzipSync(`${'a.csv'.padEnd(257, '\0')}ustar\0`)), /a\.tar\.gz: the input is a tar archive/],
     [file('b.csv', Buffer.from('at,city\n2020-01-01,Köln\n', 'latin1')), /not UTF-8.*\n.*--encoding/],
     [file('c.csv', 'at,n\n2020-01-01,1\nNA,2\n'), /c\.csv: line 3 has no time in the column at/],
     [file('d.csv', 'at\n1969-12-31\n'), /before 1970/],
@@ -112,6 +114,34 @@ test('a gzip file that is cut anywhere fails, and nothing of it is sent', async 
   assert.deepEqual(await valuesOf(topic), ['{}'])
   const input = gzipSync('{"a":1}\n'.repeat(20_000)).subarray(0, -4)
   await fails(bayou(env, ['produce', topic], { input }), 1, /unexpected end of file/)
+})
+
+test('zeros may follow gzip, but no further data', async () => {
+  const topic = await newTopic(api, 1)
+  const member = gzipSync('ORCHID\n')
+  // The third length ends the zeros with a chunk of the file.
+  for (const zeros of [1, 512, 65_536 - member.length, 200_000]) {
+    const padded = Buffer.concat([member, Buffer.alloc(zeros)])
+    const holed = file('holed.gz', Buffer.concat([padded, member]))
+    await fails(bayou(env, ['produce', topic, holed]), 1, /more data follows the end of gzip at byte \d+; nothing was sent/)
+    await output(env, ['produce', topic, file('padded.gz', Buffer.concat([member, padded]))])
+  }
+  assert.deepEqual(await valuesOf(topic), Array(8).fill('ORCHID'))
+})
+
+test('indented JSON is one record for each object, wherever it comes from', async () => {
+  const topic = await newTopic(api, 1)
+  const text = [{ a: [1] }, { a: 2 }].map(object => `${JSON.stringify(object, null, 2)}\n`).join('')
+  await output(env, ['produce', topic, '-', file('indented.jsonl', text.replaceAll('\n', '\r\n'))], { input: text })
+  await output(env, ['produce', topic], { input: '{"a": [1],\n "b": 2}\n' })
+  assert.deepEqual(await valuesOf(topic), ['{"a":[1]}', '{"a":2}', '{"a":[1]}', '{"a":2}', '{"a":[1],"b":2}'])
+})
+
+test('--encoding has the tables of the WHATWG standard', async () => {
+  const topic = await newTopic(api, 1)
+  await output(env, ['produce', topic, '--encoding', 'windows-949'], { input: Buffer.from('8c63', 'hex') })
+  await output(env, ['produce', topic, '--encoding', 'big5-hkscs'], { input: Buffer.from('9def', 'hex') })
+  assert.deepEqual(await valuesOf(topic), ['똠', '嘅'])
 })
 
 test('--encoding names the code page, unless the file has a byte-order mark', async () => {

@@ -6,7 +6,7 @@ import { isIPv4 } from 'node:net'
 import { backslash, quote } from '../../../storage/values/json/json-syntax.ts'
 import { KnownText } from '../../../storage/values/known-text.ts'
 import type { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
-import { booleans, dates, hasShortYear, isId, isIsoTime, isIsoTimeAt, isMissing, numbers } from './csv-readings.ts'
+import { booleans, dates, hasShortYear, isId, isIsoTime, isIsoTimeAt, isMissing, numbers, withoutUnit } from './csv-readings.ts'
 import type { ColumnType, DateOrder, DecimalMark, Reading } from './csv-readings.ts'
 import type { Syntax } from './csv-rows.ts'
 import { invalid } from './refusal.ts'
@@ -42,8 +42,6 @@ export class CsvColumn {
     na?: string
     /** It ruled out a reading and left others. */
     telling?: string
-    /** The readings that are left differ on it. */
-    ambiguous?: string
     shortYear?: string
     /** It is no list of whole numbers, as `1.200,5` and `9,05` are not, but `2,3` may be. `1,000` may be a whole number. */
     decimalComma?: string
@@ -52,10 +50,14 @@ export class CsvColumn {
     /** A filter or a key would miss it because of a space. */
     padded?: string
   } = {}
+  /** The currency or percent sign of the first value, which all others must have too. Empty if it has none. */
+  unit: string | undefined
   /** Whether a cell is like `9,50`, and so more likely an amount than a list. */
   hasAmounts = false
   /** The first cell with a separator, while all cells may be IP addresses or lists such as `101,102`. Null after any other cell. */
   grouped: { readonly separator: string; readonly cell: string } | null | undefined
+  /** For each two readings that have differed, the first such cell. */
+  readonly #differences: { readonly pair: readonly Reading[]; readonly cell: string }[] = []
   readonly #all: readonly Reading[]
   readonly #label: KnownText
   readonly #nulls: readonly string[]
@@ -67,7 +69,7 @@ export class CsvColumn {
   constructor(name: string, isText: boolean, { decimal, dateOrder, null: nulls = [], keyColumn }: TypeOptions) {
     this.name = name
     const ofNumbers = decimal === undefined ? [numbers['.'], numbers[',']] : [numbers[decimal]]
-    const ofDates = dateOrder === undefined ? [dates.dmy, dates.mdy] : [dates[dateOrder]]
+    const ofDates = dateOrder === undefined ? Object.values(dates) : [dates[dateOrder]]
     this.readings = this.#all = isText ? [] : [...ofNumbers, ...ofDates, booleans]
     this.#label = new KnownText(Buffer.from(`${JSON.stringify(name)}:`))
     this.#nulls = nulls
@@ -77,6 +79,19 @@ export class CsvColumn {
 
   get type(): ColumnType {
     return this.readings[0]?.type ?? 'text'
+  }
+
+  /** The first cell on which the readings that are left differ. */
+  get ambiguous(): string | undefined {
+    return this.#differences.find(({ pair }) => pair.every(reading => this.readings.includes(reading)))?.cell
+  }
+
+  /** The type, and how the cells were read if that may come as a surprise. */
+  get description(): string {
+    const { type, first, unit } = this
+    if (first.value === undefined && type !== 'text') return 'empty'
+    if (type === 'number' && unit !== '') return `number, without its ${unit}`
+    return type === 'date' && first.shortYear !== undefined ? 'date, with two-digit years from 1969 to 2068' : type
   }
 
   /** Whether it is text although most of its first cells are not. */
@@ -106,7 +121,7 @@ export class CsvColumn {
     this.#cells++
     // Ids are meant to be text.
     if (isId(text) || this.#isVersion) this.#readable = -Infinity
-    else if (this.readings.length > 0 || this.#all.some(({ jsonOf }) => jsonOf(text) !== null)) this.#readable++
+    else if (this.readings.length > 0 || this.#all.some(({ jsonOf }) => jsonOf(withoutUnit(text)[0]) !== null)) this.#readable++
   }
 
   /** Returns the JSON of a cell. */
@@ -115,7 +130,7 @@ export class CsvColumn {
     const reading = this.readings[0]
     if (text === '' || this.#isNull(text)) return 'null'
     if (reading === undefined) return JSON.stringify(cell)
-    const json = isMissing(text) ? 'null' : reading.jsonOf(text)
+    const json = isMissing(text) ? 'null' : reading.jsonOf(this.unit === '' ? text : withoutUnit(text)[0])
     if (json === null) throw new Error('the file changed while it was read')
     return json
   }
@@ -154,7 +169,7 @@ export class CsvColumn {
   #isAsJson(cell: string): boolean {
     const { readings } = this
     if (readings[0] === booleans) return (cell === 'true' || cell === 'false') && !this.#isNull(cell)
-    if (readings[0]?.type !== 'number' || cell.length === 0 || cell.length > 15) return false
+    if (readings[0]?.type !== 'number' || this.unit !== '' || cell.length === 0 || cell.length > 15) return false
     const hasPoints = readings.length === 1 && readings[0] === numbers['.'] && this.grouped === null && !this.#isVersion
     let point = cell.length
     for (let at = 0; at < cell.length; at++) {
@@ -165,26 +180,34 @@ export class CsvColumn {
     return (point === 1 || cell.charCodeAt(0) !== 0x30) && !this.#isNull(cell)
   }
 
-  #narrow(text: string, here: () => string): void {
+  #narrow(cell: string, here: () => string): void {
     const { first } = this
-    let json: string | null = null
-    let isAmbiguous = false
-    for (const reading of this.readings) {
-      // As a number, the version 1.10 would be 1.1.
-      const found = this.#isVersion && text.includes('.') ? null : reading.jsonOf(text)
-      if (found === null) {
-        this.readings = this.readings.filter(other => other !== reading)
-        first.telling = here()
-      } else isAmbiguous ||= found !== (json ??= found)
+    const [text, unit] = withoutUnit(cell)
+    const hasUnit = unit === (this.unit ??= unit)
+    const isOut = !hasUnit || (this.#isVersion && text.includes('.'))
+    const before = this.readings
+    // As a number, the version 1.10 would be 1.1.
+    const found = before.map(reading => (isOut || (unit !== '' && reading.type !== 'number') ? null : reading.jsonOf(text)))
+    if (found.includes(null)) {
+      this.readings = before.filter((_, at) => found[at] !== null)
+      if (before.some((reading, at) => found[at] === null && (unit === '' || reading.type === 'number'))) first.telling = here()
     }
-    if (json === null) return void (first.odd = here())
-    if (isAmbiguous) first.ambiguous ??= here()
+    const json = found.find(one => one !== null)
+    if (json === undefined) return void (first.odd = here())
+    if (found.some(other => other !== null && other !== json)) this.#noteDifferences(before, found, here)
     if (this.type === 'number') this.#noteSeparators(text, here)
     else if (this.type === 'date' && json.slice(1, -1) !== text && hasShortYear(text)) first.shortYear ??= here()
   }
 
+  #noteDifferences(readings: readonly Reading[], found: readonly (string | null)[], here: () => string): void {
+    for (const [at, one] of readings.entries())
+      for (const other of readings.filter((_, to) => to > at && found[to] !== found[at]))
+        if (!this.#differences.some(({ pair }) => pair[0] === one && pair[1] === other))
+          this.#differences.push({ pair: [one, other], cell: here() })
+  }
+
   #noteSeparators(text: string, here: () => string): void {
-    if (this.grouped === null || !(/^[1-9]\d\d(,[1-9]\d\d)*$/.test(text) || isIPv4(text))) this.grouped = null
+    if (this.grouped === null || this.unit !== '' || !(/^[1-9]\d\d(,[1-9]\d\d)*$/.test(text) || isIPv4(text))) this.grouped = null
     else if (text.length > 3) this.grouped ??= { separator: text.includes(',') ? ',' : '.', cell: here() }
     if (!text.includes(',')) return
     this.hasAmounts ||= /,\d\d/.test(text)
@@ -227,16 +250,18 @@ function settleNumbers(columns: readonly CsvColumn[], files: readonly Syntax[], 
 function markOf(columns: readonly CsvColumn[], files: readonly Syntax[], width: number): DecimalMark {
   const delimiters = new Set(files.map(({ delimiter }) => delimiter))
   const [dots, commas] = [showing(columns, numbers['.']), showing(columns, numbers[','])]
-  const open = columns.filter(({ first, readings }) => first.ambiguous !== undefined && readings.length > 1)
+  const open = columns.filter(({ ambiguous }) => ambiguous !== undefined)
   const refuseAny = ([column]: readonly CsvColumn[]): void =>
-    column && refuseNumbers(column, `the separator in ${column.first.ambiguous} could be a decimal or a thousands separator`)
+    column && refuseNumbers(column, `the separator in ${column.ambiguous} could be a decimal or a thousands separator`)
   const list = commas.find(({ first }) => first.decimalComma === undefined || delimiters.has(','))
   if (dots[0] !== undefined && list !== undefined && delimiters.has(';'))
     refuseNumbers(list, `${list.first.telling} has a decimal comma, but ${dots[0].first.telling} has a decimal point`)
   const [hasPoint, hasComma] = [dots.length > 0, commas.some(({ first }) => first.decimalComma !== undefined)]
   // R writes no thousands separators.
   const isFromR = files.every(file => file.isFromR && file.delimiter !== ',')
-  if (isFromR && !hasPoint && open.every(({ hasAmounts }) => hasAmounts)) return ','
+  // Where semicolons separate the cells, commas are seldom those of lists.
+  const isCommaLikely = isFromR || (commas.length > 0 && files.every(file => file.delimiter === ';'))
+  if (isCommaLikely && !hasPoint && open.every(({ hasAmounts }) => hasAmounts)) return ','
   // Commas that may be those of lists settle no other column, and neither do two marks.
   if (commas.length > 0 && hasPoint === hasComma) refuseAny(open)
   if (hasPoint) return '.'
@@ -245,18 +270,22 @@ function markOf(columns: readonly CsvColumn[], files: readonly Syntax[], width: 
   if (amounts !== undefined) refuseNumbers(amounts, `${amounts.first.telling} could be a number or a list`)
   // Between commas, 45.125 is a fraction. A comma within a cell may be that of a spreadsheet in any language.
   const isPlain = delimiters.has(',') && delimiters.size === 1 && width > 1 && commas.length === 0
-  refuseAny(open.filter(({ hasAmounts }) => hasAmounts || !isPlain))
+  // Money seldom has three decimal places. Those who write $4,000 mean thousands, but so do some who write $4.000.
+  const isClear = ({ unit = '', hasAmounts }: CsvColumn): boolean =>
+    unit === '' || unit === '%' ? isPlain && !hasAmounts : hasAmounts && /^(US)?[$£¥]$/.test(unit) && !delimiters.has(';')
+  refuseAny(open.filter(column => !isClear(column)))
   return '.'
 }
 
 function settleDates(columns: readonly CsvColumn[]): void {
-  const shown = [dates.dmy, dates.mdy].filter(reading => showing(columns, reading).length > 0)
+  const shown = Object.values(dates).filter(reading => showing(columns, reading).length > 0)
   for (const column of columns) {
-    const { name, first, readings } = column
+    const { name, first, readings, ambiguous } = column
     const hint = `Set --date-order to dmy, mdy or ymd, or keep the column as text with --text ${name}`
-    if (first.shortYear !== undefined) throw invalid(`in the column ${name}, ${first.shortYear} has a year of two digits`, hint)
-    if (first.ambiguous === undefined || readings.length === 1) continue
-    if (shown.length !== 1) throw invalid(`in the column ${name}, day and month cannot be told apart, as in ${first.ambiguous}`, hint)
+    if (ambiguous === undefined) continue
+    const parts = first.shortYear === undefined ? 'day and month' : 'day, month and year'
+    if (shown.length !== 1 || !readings.includes(shown[0]!))
+      throw invalid(`in the column ${name}, ${parts} cannot be told apart, as in ${ambiguous}`, hint)
     column.readings = shown
   }
 }

@@ -56,6 +56,8 @@ export function headerOf({ titles, rows, isFromR }: CsvLayout, { columns, header
 }
 
 const NUMBER = /^[^\w%]{0,2}\d+([.,']\d{3})*([.,]\d+)?(e[+-]?\d+)?[^\w%]{0,2}$/i
+/** Also a percentage, or an amount with separators. A year is written like none of these. */
+const FRACTION = /\d[.,]\d|\d\s?%$/
 const isYear = (cell: string): boolean => /^(19|20)\d\d$/.test(cell)
 const isDate = (cell: string): boolean => (dates.dmy.jsonOf(cell) ?? dates.mdy.jsonOf(cell)) !== null
 const isValue = (cell: string): boolean => isFigure(cell) || NUMBER.test(cell) || isDate(cell) || booleans.jsonOf(cell) !== null
@@ -66,11 +68,14 @@ function kindOf(cell: string): unknown {
   return KINDS.find(kind => kind.test(cell)) ?? (/^\p{L}+\d\d?$/u.test(cell) ? cell : cell.replaceAll(/\d+/g, '0'))
 }
 
-/** Returns a cell of the first row that is a number, or of the same kind as one below it. A series of years counts as names. */
+/** Returns a cell of the first row that is a number, or of the same kind as one below it. Years count as names in a series, or above fractions. */
 function datumIn(cells: readonly string[], below: readonly string[][]): string | undefined {
   const years = cells.filter((cell, at) => isYear(cell) && !below[at]!.some(isYear) && !cells.includes(cell, at + 1))
-  const number = cells.find(cell => NUMBER.test(cell) && !(isYear(cell) && years.length > 1))
   const hasNameAboveValues = cells.some((cell, at) => cell !== '' && !isValue(cell) && areValues(below[at]!))
+  const hasFractions = (column: readonly string[]): boolean => 2 * column.filter(cell => FRACTION.test(cell)).length > column.length
+  const isName = (cell: string, at: number): boolean =>
+    isYear(cell) && (years.length > 1 || (years.includes(cell) && (hasNameAboveValues || hasFractions(below[at]!))))
+  const number = cells.find((cell, at) => NUMBER.test(cell) && !isName(cell, at))
   if (number !== undefined || hasNameAboveValues) return number
   if (below.every(column => column.length === 0)) return cells.find(cell => isValue(cell) && !isYear(cell))
   return cells.find((cell, at) => cell !== '' && !isYear(cell) && below[at]!.some(other => kindOf(other) === kindOf(cell)))

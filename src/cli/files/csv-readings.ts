@@ -17,7 +17,18 @@ const MISSING: ReadonlySet<string> = new Set(['NA', 'N/A', 'n/a', '#N/A', String
 export const isMissing = (text: string): boolean => text.length <= 4 && MISSING.has(text)
 
 /** Ids and phone numbers, which would lose a zero or a plus, or be rounded by readers of JSON. */
-export const isId = (text: string): boolean => /^([0+]\d+|\+[1-9]\d{0,2}\.\d{7,}|-?\d{16,})$/.test(text)
+export const isId = (text: string): boolean =>
+  /^([0+]\d+|\+[1-9]\d{0,2}\.\d{7,})$/.test(text) || (/^-?\d{16,}$/.test(text) && !Number.isSafeInteger(Number(text)))
+
+const CURRENCY = String.raw`[A-Z]{0,2}\p{Sc}`
+const WITH_UNIT = new RegExp(String.raw`^([-−+]?)(?:(${CURRENCY})\s*([-−]?[\d.,].*)|([\d.,].*?)\s?(${CURRENCY}|%))$`, 'u')
+
+/** Splits a cell such as `-$4,000`, `($4,000)` or `93.5%` into its figure and its unit. The unit of any other cell is empty. */
+export function withoutUnit(text: string): readonly [figure: string, unit: string] {
+  if (text.length > 100 || !/[%\p{Sc}]/u.test(text)) return [text, '']
+  const [, sign, before, figure, other, after] = WITH_UNIT.exec(text.replace(/^\((.*\p{Sc}.*)\)$/u, '-$1')) ?? []
+  return sign === undefined ? [text, ''] : [sign.replace('+', '') + (figure ?? other!), before ?? after!]
+}
 
 export const numbers: Readonly<Record<DecimalMark, Reading>> = { '.': numberReading('.', ','), ',': numberReading(',', '.') }
 export const dates: Readonly<Record<DateOrder, Reading>> = { dmy: dateReading('dmy'), mdy: dateReading('mdy'), ymd: dateReading('ymd') }
@@ -55,7 +66,10 @@ export const isIsoTimeAt = (bytes: Uint8Array, start: number, end: number): bool
 /** Whether a date has a year of two digits, which could also be its day. */
 export const hasShortYear = (text: string): boolean => !/\d{4}/.test(text.replace(/\d:\d.*/, ''))
 
-/** `order` counts only where the cell leaves it open. Dates become ISO 8601, and those that are stay as they are. */
+/**
+ * `order` counts only where the cell leaves it open. A year of two digits lies from 1969 to 2068, as in POSIX.
+ * Dates become ISO 8601, and those that are stay as they are.
+ */
 function dateReading(order: DateOrder): Reading {
   const jsonOf = (text: string): string | null => {
     if (isIsoTime(text)) return `"${text}"`

@@ -1,10 +1,13 @@
 /** Turns CSV, as spreadsheets, databases, pandas and R save it, into one JSON object for each row. */
-import { braceClose, braceOpen, comma } from '../../../storage/values/json/json-syntax.ts'
+import { backslash, braceClose, braceOpen, comma } from '../../../storage/values/json/json-syntax.ts'
 import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
+import { ApiError } from '../../http/api/contract/api-error.ts'
 import type { Entry } from '../record-lines.ts'
 import { counted } from '../terminal/units.ts'
 import { CsvColumn, checkTypes, settleTypes } from './csv-column.ts'
 import type { Place, TypeOptions } from './csv-column.ts'
+import { EscapeCheck } from './csv-escapes.ts'
+import type { Escapes } from './csv-escapes.ts'
 import { COLUMNS_HINT, HEADER_HINT, headerOf } from './csv-header.ts'
 import type { Header, HeaderOptions } from './csv-header.ts'
 import type { ColumnType } from './csv-readings.ts'
@@ -15,12 +18,29 @@ import { invalid } from './refusal.ts'
 
 export interface CsvOptions extends TypeOptions, HeaderOptions {
   readonly delimiter?: string
+  readonly escapes?: Escapes
   readonly timestampColumn?: string
 }
 
 type Say = (text: string) => void
-/** Reads the records of a file. With `isDry`, they have no values. */
-export type CsvReader = (timeOf: TimeOf, isDry: boolean) => AsyncGenerator<Entry[]>
+
+export interface CsvFile {
+  readonly names: readonly string[]
+  /** Reads the records. With `isDry`, they have no values. */
+  readonly read: (timeOf: TimeOf, isDry: boolean) => AsyncGenerator<Entry[]>
+}
+
+/** A reading of one file. */
+interface Attempt {
+  readonly bytes: CsvBytes
+  readonly path: string | null
+  readonly warn: Say
+  /** The fields that its records get from elsewhere. */
+  readonly others: readonly string[]
+  readonly escapes: Escapes
+  /** Whether the bytes that were read so far have a backslash. */
+  readonly hasBackslash: () => boolean
+}
 
 const SHOWN_LENGTH = 60
 
@@ -37,18 +57,46 @@ export class CsvFiles {
     this.#known = known
   }
 
-  /** Checks all rows. `path` is null for the standard input. The reader may be used after `settle`. */
-  async add(bytes: CsvBytes, path: string | null, warn: Say): Promise<CsvReader> {
+  /** Checks all rows. `path` is null for the standard input. The file may be read after `settle`. */
+  async add(source: CsvBytes, path: string | null, warn: Say, others: readonly string[] = []): Promise<CsvFile> {
+    const [{ escapes }, columnsBefore] = [this.#options, this.#columns.size]
+    let [hasBackslash, hasEscapedQuote] = [false, false]
+    async function* bytes(): AsyncGenerator<Buffer> {
+      for await (const chunk of source()) {
+        hasBackslash ||= chunk.includes(backslash)
+        hasEscapedQuote ||= hasBackslash && (chunk.includes('\\"') || chunk.at(-1) === backslash)
+        yield chunk
+      }
+    }
+    const attempt = { bytes, path, warn, others, hasBackslash: () => hasBackslash }
+    try {
+      return await this.#add({ ...attempt, escapes: escapes ?? 'none' })
+    } catch (error) {
+      if (!(error instanceof ApiError) || escapes !== undefined || !hasEscapedQuote) throw error
+      // A file that cannot be read with doubled quotes may be one of Spark.
+      for (const name of [...this.#columns.keys()].slice(columnsBefore)) this.#columns.delete(name)
+      return await this.#add({ ...attempt, escapes: 'quotes' }).catch((other: unknown) =>
+        Promise.reject(error.message.includes('quote') ? (other as Error) : error),
+      )
+    }
+  }
+
+  async #add({ bytes, path, warn, others, escapes, hasBackslash }: Attempt): Promise<CsvFile> {
     const { delimiter, headerLine, keyColumn, timestampColumn } = this.#options
-    const layout = await layoutOf(bytes, delimiter?.replace(String.raw`\t`, '\t'), headerLine)
+    const layout = await layoutOf(bytes, delimiter?.replace(String.raw`\t`, '\t'), headerLine, escapes)
     // A fault among the first rows is the better explanation of a missing header.
     if (layout.rows.length === 0) for await (const rows of rowsOf(bytes, layout)) if (rows.length > 0) break
     const header = headerOf(layout, this.#options)
-    const columns = this.#columnsOf(header)
+    const columns = this.#columnsOf(header, others)
     const body = { ...layout, firstLine: Math.max(layout.firstLine, header.line + 1) }
     const place: Place = line => `line ${line}${path === null ? '' : ` of ${path}`}`
     let last: Row | undefined
-    for await (const rows of rowsOf(bytes, body)) for (const row of rows) note((last = row), columns, header, place)
+    const check = this.#options.escapes === undefined && escapes === 'none' ? new EscapeCheck(layout.delimiter) : null
+    for await (const rows of rowsOf(bytes, body)) {
+      for (const row of rows) note((last = row), columns, header, place)
+      if (check !== null && hasBackslash()) for (const { cells, line } of rows) for (const cell of cells) check.note(cell, line)
+    }
+    check?.finish()
     if (last !== undefined) refuseTotals(last, layout.rows, header, this.#options)
     this.#files.push(layout)
     if (header.hasLabels) warn(`the first column (row labels) has no name in the header, so it is sent as the field ${header.names[0]}`)
@@ -56,7 +104,7 @@ export class CsvFiles {
       warn(`line ${title.line} is skipped as a title above the header in line ${header.line}: ${shown(title)}`)
     if (layout.isSpaced) warn('the header has a space after each delimiter, so spaces around values are trimmed, except inside quotes')
     const [keyAt = -1, timeAt = -1] = [keyColumn, timestampColumn].map(name => columns.findIndex(column => column && column.name === name))
-    return async function* (timeOf, isDry) {
+    const read: CsvFile['read'] = async function* (timeOf, isDry) {
       let out = new PrintedBytes(0)
       const entryOf = ({ cells, line }: Row): Entry => {
         const key = keyAt < 0 || columns[keyAt]!.jsonOf(cells[keyAt]!) === 'null' ? null : cells[keyAt]!
@@ -70,6 +118,7 @@ export class CsvFiles {
         yield rows.map(entryOf)
       }
     }
+    return { names: header.names, read }
   }
 
   /** Decides the types, and returns a sentence that lists them. */
@@ -77,14 +126,13 @@ export class CsvFiles {
     const columns = [...this.#columns.values()]
     settleTypes(columns, this.#files, this.#options)
     checkTypes(columns, this.#known, this.#options, warn)
-    const typeOf = ({ type, first }: CsvColumn): string => (first.value === undefined && type !== 'text' ? 'empty' : type)
-    return `the columns are ${columns.map(column => `${column.name.slice(0, SHOWN_LENGTH)} (${typeOf(column)})`).join(', ')}`
+    return `the columns are ${columns.map(column => `${column.name.slice(0, SHOWN_LENGTH)} (${column.description})`).join(', ')}`
   }
 
   /** A column without a name is null. */
-  #columnsOf({ names }: Header): (CsvColumn | null)[] {
+  #columnsOf({ names }: Header, others: readonly string[]): (CsvColumn | null)[] {
     const { text = [], keyColumn, timestampColumn } = this.#options
-    for (const name of [...text, keyColumn, timestampColumn])
+    for (const name of [...text, ...[keyColumn, timestampColumn].filter(one => !others.includes(one!))])
       if (name !== undefined && (name === '' || !names.includes(name)))
         throw invalid(`the header has no column ${name}`, `Available columns: ${names.filter(isFilled).join(', ')}`)
     for (const name of names.filter(one => one !== '' && !this.#columns.has(one)))

@@ -3,6 +3,8 @@ import { isUtf8 } from 'node:buffer'
 import Papa from 'papaparse'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import { LINE_BYTES_MAX } from '../lines.ts'
+import { unescaped, withHiddenEscapes } from './csv-escapes.ts'
+import type { Escapes } from './csv-escapes.ts'
 import { invalid } from './refusal.ts'
 
 /** Starts a reading of the file, without a byte-order mark. */
@@ -21,6 +23,7 @@ export interface Syntax {
   readonly firstLine: number
   /** False if a quote is a character like any other. */
   readonly hasQuotes: boolean
+  readonly escapes: Escapes
   /** The header has a space after each delimiter. Then spaces around cells are dropped, except within quotes. */
   readonly isSpaced: boolean
   /** The file begins as those of R's `write.csv`, which quotes every text. Then NA without quotes is an empty cell. */
@@ -35,12 +38,19 @@ export interface CsvLayout extends Syntax {
 }
 
 const DELIMITERS = [',', ';', '\t', '|']
+/** A cell with doubled quotes, or with escaped ones. */
+const QUOTED = /^"[^"]*(?:""[^"]*)*"$|^"[^"\\]*(?:\\.[^"\\]*)*"$/
 const TITLES_MAX = 10
 const SAMPLE_ROWS = 50
 const [LF, CR] = [0x0a, 0x0d]
 
 /** `given` is the delimiter that the user has chosen, and `headerLine` the line of the header. Throws ApiError. */
-export async function layoutOf(bytes: CsvBytes, given: string | undefined, headerLine: number | undefined): Promise<CsvLayout> {
+export async function layoutOf(
+  bytes: CsvBytes,
+  given: string | undefined,
+  headerLine: number | undefined,
+  escapes: Escapes,
+): Promise<CsvLayout> {
   const lines: string[] = []
   for await (const text of textsOf(bytes)) {
     for (const line of text.split(/\r\n?|\n/).slice(0, -1)) lines.push(line)
@@ -52,8 +62,9 @@ export async function layoutOf(bytes: CsvBytes, given: string | undefined, heade
   const firstLine = headerLine ?? (stated === undefined ? 1 : 2)
   const readings: CsvLayout[] = []
   for (const delimiter of known === undefined ? DELIMITERS : [known]) {
-    const hasQuotes = delimiter !== '\t' || !lines.some(line => line.includes('\t')) || !(await hasBareQuotes(bytes, firstLine))
-    readings.push(await readingOf(bytes, lines, { delimiter, firstLine, hasQuotes }, headerLine === undefined))
+    const mayBeBare = escapes === 'none' && delimiter === '\t' && lines.some(line => line.includes('\t'))
+    const hasQuotes = escapes !== 'all' && !(mayBeBare && (await hasBareQuotes(bytes, firstLine)))
+    readings.push(await readingOf(bytes, lines, { delimiter, firstLine, hasQuotes, escapes }, headerLine === undefined))
   }
   const splitting = readings.filter(({ rows }) => widthOf(rows[0]) > 1 || isSplitBelow(rows))
   const even = splitting.filter(({ rows }) => rows.length > 1 && rows.every(row => widthOf(row) === widthOf(rows[0])))
@@ -73,11 +84,13 @@ export async function* rowsOf(bytes: CsvBytes, syntax: Syntax): AsyncGenerator<R
     const text = tidied(rest + more, syntax)
     const { data, errors, meta } = parser.parse(text, 0, true) as Papa.ParseResult<string[]>
     const mayBreak = text.includes('"')
+    const mayEscape = text.includes('\\') || syntax.escapes === 'quotes'
     const rows: Row[] = []
     for (const cells of errors.length === 0 ? data : data.slice(0, errors[0]!.row)) {
       const first = line++
       if (mayBreak) for (const cell of cells) if (cell.includes('\n')) line += cell.split('\n').length - 1
-      if (first >= syntax.firstLine && cells.some(isFilled)) rows.push({ cells, line: first, lastLine: line - 1 })
+      if (first < syntax.firstLine || !cells.some(isFilled)) continue
+      rows.push({ cells: mayEscape ? cells.map(cell => unescaped(cell, syntax.escapes)) : cells, line: first, lastLine: line - 1 })
     }
     yield rows
     rest = text.slice(meta.cursor)
@@ -113,15 +126,17 @@ async function* textsOf(bytes: CsvBytes, bytesMin = (): number => 0): AsyncGener
 }
 
 /** Removes what the parser does not know, outside of quoted cells. `text` begins with a row. */
-function tidied(text: string, { delimiter, hasQuotes, isSpaced, isFromR }: Syntax): string {
+function tidied(text: string, { delimiter, hasQuotes, escapes, isSpaced, isFromR }: Syntax): string {
   const edge = String.raw`[\r\n]|${delimiter.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)}`
-  const quoted = `(?<=^|${edge})${isSpaced ? ' *' : ''}("[^"]*(?:""[^"]*)*"?)`
+  const start = `(?<=^|${edge})${isSpaced ? ' *' : ''}`
+  const quoted = `${start}("[^"]*(?:""[^"]*)*"?)`
   const replace = (pattern: string, replacement: string): void => {
     text =
       hasQuotes && text.includes('"')
         ? text.replaceAll(new RegExp(`${quoted}|${pattern}`, 'g'), (_, cell?: string) => cell ?? replacement)
         : text.replaceAll(new RegExp(pattern, 'g'), replacement)
   }
+  if (escapes === 'quotes') text = withHiddenEscapes(text, start)
   if (text.includes('\r')) replace(String.raw`\r\n?`, '\n')
   if (isSpaced) replace(`(?<=^|${edge}) +|(?<! ) +(?=${edge})`, '')
   if (isFromR) replace(`(?<=${edge})NA(?=${edge})`, '')
@@ -132,9 +147,10 @@ function tidied(text: string, { delimiter, hasQuotes, isSpaced, isFromR }: Synta
 async function hasBareQuotes(bytes: CsvBytes, firstLine: number): Promise<boolean> {
   let isFound = false
   let width = 0
-  for await (const rows of rowsOf(bytes, { delimiter: '\t', firstLine, hasQuotes: false, isSpaced: false, isFromR: false })) {
+  const syntax: Syntax = { delimiter: '\t', firstLine, hasQuotes: false, escapes: 'none', isSpaced: false, isFromR: false }
+  for await (const rows of rowsOf(bytes, syntax)) {
     for (const { cells } of rows) {
-      isFound ||= cells.some(cell => cell.startsWith('"') && !/^"[^"]*(?:""[^"]*)*"$/.test(cell))
+      isFound ||= cells.some(cell => cell.startsWith('"') && !QUOTED.test(cell))
       // Titles are narrower than the table.
       if (cells.length < width || (isFound && width > 0 && cells.length > width)) return false
       width = cells.length

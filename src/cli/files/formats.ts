@@ -35,14 +35,19 @@ const otherFormats = Object.entries({
   'compressed with bzip2': /^425a683.31415926/,
   'an Avro file': /^4f626a01/,
   'an Arrow file': /^4152524f57310000/,
+  'an ORC file': /^4f5243(..)*?0[0-8]/,
+  'a tar archive': /^.{514}7573746172(00|202000)/,
 })
+
+/** The first line opens an object or array, and ends where a member or element must follow. */
+const INDENTED = /^(\[|\{(\s*".*[,[{])?)[ \t]*\r?\n/
 
 /** Throws ApiError. */
 export function formatOf({ path, head }: Source, options: FormatOptions): Format {
   const { format, csv = false, records = false, keySeparator, keyColumn, timestampColumn } = options
   if (format !== undefined && csv && format !== 'csv') throw invalid(`--format ${format} cannot be used with options for CSV`)
   if (format !== undefined) return format
-  const magic = head.toString('hex', 0, 8)
+  const magic = head.toString('hex')
   const other = otherFormats.find(([, pattern]) => pattern.test(magic))
   if (other !== undefined)
     throw invalid(`the input is ${other[0]}`, 'Unpack it, or save it as CSV, JSON or Parquet. Only gzip is unpacked for you.')
@@ -53,8 +58,10 @@ export function formatOf({ path, head }: Source, options: FormatOptions): Format
   }
   if (csv && stated !== undefined && stated !== 'csv')
     throw invalid('options for CSV are given, but the input is not CSV', 'If it is, add --format csv.')
-  if (csv || stated !== undefined) return stated ?? 'csv'
+  if (csv || (stated !== undefined && stated !== 'lines')) return stated ?? 'csv'
   const text = textOfHead(head).trimStart()
+  if (INDENTED.test(text)) return 'json'
+  if (stated !== undefined) return stated
   if (/^\[\s*(\{\s*(["}]|$)|\]\s*$)/.test(text)) return 'json'
   return (keyColumn ?? timestampColumn) === undefined || text.startsWith('{') ? 'lines' : 'csv'
 }

@@ -1,15 +1,16 @@
 /** The inputs of `bayou produce`. Tables, and files whose records can be refused, are read through before the first record is sent. */
 import { messageOrUndefined, parseWithNumbers } from '../../../storage/json/message-json.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
-import type { Api } from '../../http/api/contract/routes.ts'
 import type { TopicDetail } from '../../http/api/contract/topics.ts'
 import { BlankLines } from '../blank-lines.ts'
+import type { Client } from '../client/client.ts'
 import { asUtf8, linesOf } from '../lines.ts'
 import { looksLikeRecord, recordsOf } from '../record-lines.ts'
 import type { Entry } from '../record-lines.ts'
 import type { Entries } from '../schema-input.ts'
 import type { Terminal } from '../terminal/terminal.ts'
-import type { CsvFiles, CsvOptions, CsvReader } from './csv-records.ts'
+import type { CsvFiles, CsvOptions } from './csv-records.ts'
+import { folderFieldsOf, withFields } from './folders.ts'
 import { formatOf } from './formats.ts'
 import type { Format, FormatOptions } from './formats.ts'
 import { jsonValues } from './json-values.ts'
@@ -18,10 +19,13 @@ import type { TimeOf } from './record-time.ts'
 import { inFile, invalid } from './refusal.ts'
 import type { Source } from './source.ts'
 import { aheadMsOf, recentTypes } from './topic-facts.ts'
+import { FileTypes, carryTypes } from './topic-types.ts'
 
 export interface InputOptions extends FormatOptions, CsvOptions {
   readonly encoding?: string
   readonly keepPartitions?: boolean
+  readonly encode?: boolean
+  readonly inferTypes?: boolean
 }
 
 export interface Input {
@@ -36,17 +40,23 @@ export interface Input {
 }
 
 interface Surroundings {
-  readonly api: Api
+  readonly api: Client
   readonly terminal: Terminal
+  readonly topic: string
   /** Null if the topic does not exist yet. */
   readonly detail: TopicDetail | null
+}
+
+interface ColumnOptions {
+  readonly keyColumn?: string | undefined
+  readonly timestampColumn?: string | undefined
 }
 
 const units: Readonly<Record<Format, string>> = { lines: 'line', csv: 'line', json: 'value', parquet: 'row' }
 
 /** Throws ApiError. */
 export async function checkedInputs(sources: readonly Source[], options: InputOptions, around: Surroundings): Promise<Input[]> {
-  const { api, terminal, detail } = around
+  const { api, terminal, topic, detail } = around
   const timeOf = timeReader(options.timestampColumn ?? '', options.timestampColumn === undefined ? 0 : await aheadMsOf(api, detail))
   const checking = async (source: Source, work: () => Promise<unknown>): Promise<void> => {
     terminal.progress(source.path === null && !source.isRepeatable ? null : () => `Checking ${progressOf(source)}`)
@@ -54,22 +64,37 @@ export async function checkedInputs(sources: readonly Source[], options: InputOp
   }
   const inputs: Input[] = []
   let csv: CsvFiles | undefined
+  // A schema states the types of encoded values.
+  const types = options.inferTypes === true || options.encode === true ? null : new FileTypes()
+  const areLinesKept = options.format === 'lines' || options.records === true || options.keySeparator !== undefined
+  const folderFields = folderFieldsOf(sources.map(({ path }) => (areLinesKept ? null : path)))
   try {
-    for (const source of sources)
+    for (const [at, source] of sources.entries())
       await checking(source, async () => {
         await source.open(terminal.streams.stdin)
         const format = formatOf(source, options)
+        const before = inputs.at(-1)
+        if (source.folder !== null && before?.source.folder === source.folder && before.format !== format)
+          throw invalid(`its format is ${format}, but that of ${before.source.path} is ${before.format}`, 'Name the files to load.')
         const warn = (text: string): void => terminal.warn(source.path === null ? text : `${source.path}: ${text}`)
         if (format === 'csv' ? !source.isRepeatable : format === 'parquet' && (!source.isRepeatable || source.isGzipped))
           await source.copy()
-        let readCsv: CsvReader | undefined
+        const fields = folderFields[at]!
+        let columns: readonly string[] | null = null
+        let read = (isDry: boolean): Entries => entriesOf(source, format, options, isDry ? null : warn, isDry ? types : null)
+        let taken: ColumnOptions = options
+        if (format === 'parquet') columns = await (await import('./parquet-rows.ts')).parquetColumns(source)
         if (format === 'csv') {
           csv ??= new (await import('./csv-records.ts')).CsvFiles(options, await recentTypes(api, detail))
           terminal.progress(() => `Checking ${progressOf(source)}`)
-          readCsv = await csv.add(() => asUtf8(source.bytes(), options.encoding), source.path, warn)
+          const file = await csv.add(() => asUtf8(source.bytes(), options.encoding), source.path, warn, [...fields.keys()])
+          columns = file.names
+          read = isDry => file.read(timeOf, isDry && fields.size === 0)
+          // The reader of CSV takes a key or a time from its own columns.
+          const unlessOwn = (name: string | undefined): string | undefined => (file.names.includes(name!) ? undefined : name)
+          taken = { keyColumn: unlessOwn(options.keyColumn), timestampColumn: unlessOwn(options.timestampColumn) }
         }
-        const entries = (isDry = false): Entries =>
-          readCsv?.(timeOf, isDry) ?? withColumns(entriesOf(source, format, options, isDry ? null : warn), options, units[format], timeOf)
+        const entries = (isDry = false): Entries => withColumns(withFields(read(isDry), fields, columns), taken, units[format], timeOf)
         inputs.push({ source, format, unit: units[format], warn, entries })
       })
     if (csv !== undefined) terminal.inform(csv.settle(text => terminal.warn(text)))
@@ -77,9 +102,11 @@ export async function checkedInputs(sources: readonly Source[], options: InputOp
       await checking(source, async () => {
         for await (const _ of entries(true));
       })
+    const hints = types === null || types.byPath.size === 0 ? [] : await carryTypes(api, topic, detail, types)
+    if (hints.length > 0) terminal.inform(`${topic} has got the type hints ${hints.map(hint => hint.join(':')).join(', ')}`)
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
-    throw new ApiError(error.status, error.code, `${error.message}; nothing was sent`, error.hint)
+    throw new ApiError(error.status, error.code, `${error.message.replace(/\.$/, '')}; nothing was sent`, error.hint)
   }
   return inputs
 }
@@ -94,15 +121,22 @@ function needsDryRun({ source, format }: Input, { timestampColumn, keyColumn, en
   return format !== 'lines' || source.isGzipped || (timestampColumn ?? keyColumn ?? encoding ?? records) !== undefined
 }
 
-/** `warn` is null in a dry run. */
-async function* entriesOf(source: Source, format: Format, options: InputOptions, warn: Input['warn'] | null): Entries {
+/** `warn` is null in a dry run. `types` gets those of a Parquet file. */
+async function* entriesOf(
+  source: Source,
+  format: Format,
+  options: InputOptions,
+  warn: Input['warn'] | null,
+  types: FileTypes | null,
+): Entries {
   const { encoding, records = false, keepPartitions = false, keySeparator, keyColumn, timestampColumn } = options
   if (records) return yield* recordsOf(linesOf(source.bytes(), undefined, encoding), keepPartitions)
   if (format === 'lines') return yield* lineEntries(linesOf(source.bytes(), undefined, encoding), keySeparator, warn ?? (() => undefined))
+  const only = [keyColumn, timestampColumn].filter(name => name !== undefined)
   const values =
     format === 'json'
       ? jsonValues(asUtf8(source.bytes(), encoding))
-      : (await import('./parquet-rows.ts')).parquetRows(source, warn === null ? [keyColumn, timestampColumn] : null)
+      : (await import('./parquet-rows.ts')).parquetRows(source, warn === null ? only : null, types)
   let line = 0
   for await (const some of values) yield some.map(value => ({ key: null, value, bytes: value.length, line: ++line }))
 }
@@ -123,7 +157,7 @@ async function* lineEntries(input: AsyncIterable<Buffer[]>, keySeparator: string
 }
 
 /** Takes keys and timestamps from the fields of JSON objects. */
-async function* withColumns(input: Entries, { keyColumn, timestampColumn }: InputOptions, unit: string, timeOf: TimeOf): Entries {
+async function* withColumns(input: Entries, { keyColumn, timestampColumn }: ColumnOptions, unit: string, timeOf: TimeOf): Entries {
   if (keyColumn === undefined && timestampColumn === undefined) return yield* input
   const completed = (entry: Entry): Entry => {
     const [text, place] = [String(entry.value), `${unit} ${entry.line}`]

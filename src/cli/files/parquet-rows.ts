@@ -1,95 +1,109 @@
-/** Prints each row of a Parquet file as a JSON object. Numbers keep all digits, times are ISO 8601 in UTC, and bytes are Base64. */
+/** Prints each row of a Parquet file as a JSON object, and tells the types of its fields. */
 import { DataType } from 'apache-arrow'
-import type { Field } from 'apache-arrow'
+import type { Data, Field } from 'apache-arrow'
 import { readFooter } from '../../../storage/parquet/byte-source.ts'
 import type { RangeReader } from '../../../storage/parquet/byte-source.ts'
+import { PreciseTime } from '../../../storage/parquet/foreign/exact-columns.ts'
 import { cellReader } from '../../../storage/parquet/foreign/json-text.ts'
-import { dateText, floatText, timeText, unscaledOf } from '../../../storage/parquet/foreign/scalar-text.ts'
 import { SpanReader } from '../../../storage/parquet/foreign/span-reader.ts'
 import { rowsWithin } from '../../../storage/parquet/foreign/table-file.ts'
-import { elementName, schemaElement } from '../../../storage/parquet/format/footer.ts'
-import type { ParquetFooter } from '../../../storage/parquet/format/footer.ts'
-import { columnsWithIds, withElements } from '../../../storage/parquet/format/schema-edits.ts'
-import { numberField, structField } from '../../../storage/parquet/format/thrift-compact.ts'
-import { decimalText } from '../../../storage/values/decimals.ts'
+import { columnsWithIds } from '../../../storage/parquet/format/schema-edits.ts'
+import { annotationsOf, rangeIndexOf, withPlainIntervals } from './parquet-annotations.ts'
+import type { Annotation } from './parquet-annotations.ts'
+import { scalarOf } from './parquet-scalars.ts'
 import { invalid } from './refusal.ts'
+import { INFER_HINT } from './topic-types.ts'
+import type { FileTypes } from './topic-types.ts'
 
 /** Takes a value of `cellReader`. */
 type Printer = (value: never) => string
-/** The logical types that the Parquet library reads as plain bytes, by the names of their fields. */
-type Annotations = ReadonlyMap<string, 'enum' | 'uuid' | 'variant'>
+
+/** The state of a walk through the columns of some rows. */
+interface Walk {
+  /** Those of the leaves that are still to come. */
+  readonly annotations: Iterator<Annotation, undefined>
+  /** Gets the types. Then every value must fit its type. */
+  readonly types: FileTypes | null
+}
 
 const DECODED_BYTES = 32 * 1024 * 1024
 const DECODED_ROWS = 65_536
 const YIELDED_ROWS = 1000
-/** Members of `LogicalType` in parquet.thrift. ENUM has the same number in `ConvertedType`. */
-const logicalTypes = [
-  [4, 'enum'],
-  [14, 'uuid'],
-  [16, 'variant'],
-] as const
-/** By Arrow's `TimeUnit`. */
-const NANOS_OF_UNIT = [1_000_000_000n, 1_000_000n, 1000n, 1n]
 
-/** With `only`, it decodes all columns but prints just those, which is a quick check of the file. Throws ApiError and ParquetFormatError. */
-export async function* parquetRows(file: RangeReader, only: readonly unknown[] | null): AsyncGenerator<Buffer[]> {
-  const footer = await readFooter(file)
+/** Throws ApiError and ParquetFormatError. */
+export async function parquetColumns(file: RangeReader): Promise<string[]> {
+  const names = columnsWithIds(await readFooter(file)).map(({ name }) => name)
   const seen = new Set<string>()
-  for (const { name } of columnsWithIds(footer))
-    if (seen.size === seen.add(name).size) throw invalid(`the file has the duplicate column name ${name}`)
-  const [spans, annotations] = [new SpanReader(file, footer), annotationsOf(footer)]
+  for (const name of names) if (seen.size === seen.add(name).size) throw invalid(`the file has the duplicate column name ${name}`)
+  return names
+}
+
+/** With `only`, it decodes all columns but prints just those, which is a quick check of the file. Throws as `parquetColumns`. */
+export async function* parquetRows(file: RangeReader, only: readonly string[] | null, types: FileTypes | null): AsyncGenerator<Buffer[]> {
+  const footer = await readFooter(file)
+  const [annotations, index] = [annotationsOf(footer), rangeIndexOf(footer)]
+  const spans = new SpanReader(file, withPlainIntervals(footer), undefined, { keepsNanos: true })
+  if (index !== null) types?.add(index.name, 'bigint')
+  let rowsBefore = 0
   for (const group of footer.rowGroups) {
     for (let start = 0; start < group.rows;) {
       const span = { start, count: Math.min(DECODED_ROWS, rowsWithin(group, DECODED_BYTES), group.rows - start) }
       const { vectors, count } = await spans.firstVectors(group, () => true, span, DECODED_BYTES)
-      const members = Array.from(vectors, ([name, vector]) => {
-        const [label, read, print] = [JSON.stringify(name), cellReader(vector), printerOf({ name, type: vector.type }, annotations)]
-        return only?.includes(name) === false ? [] : [(row: number) => `${label}:${print(read(row) as never)}`]
-      }).flat()
-      const rowAt = (row: number): Buffer => Buffer.from(`{${joined(members, member => member(row))}}`)
-      for (let at = 0; at < count; at += YIELDED_ROWS)
+      const walk = { annotations: annotations.values(), types }
+      const columns = Array.from(vectors, ([name, vector]): [string, (row: number) => string] => {
+        const [read, print] = [cellReader(vector), printerOf(vector.data[0]!, name, false, walk)]
+        return [name, row => print(read(row) as never)]
+      })
+      if (index !== null) columns.unshift([index.name, row => String(index.start + index.step * BigInt(rowsBefore + row))])
+      const printed = columns.filter(([name]) => only?.includes(name) !== false)
+      const labels = printed.map(([name]) => `${JSON.stringify(name)}:`)
+      const rowAt = (row: number): Buffer => Buffer.from(`{${joined(printed, ([, print], at) => labels[at]! + print(row))}}`)
+      for (let at = 0; at < count && (only === null || only.length > 0); at += YIELDED_ROWS)
         yield Array.from({ length: Math.min(YIELDED_ROWS, count - at) }, (_, row) => rowAt(at + row))
       start += count
+      rowsBefore += count
     }
   }
 }
 
-function annotationsOf(footer: ParquetFooter): Annotations {
-  const annotations = new Map<string, (typeof logicalTypes)[number][1]>()
-  withElements(footer, element => {
-    const found = logicalTypes.find(([id]) => structField(element, schemaElement.logical)?.has(id) === true)?.[1]
-    const annotation = numberField(element, schemaElement.converted) === logicalTypes[0][0] ? 'enum' : found
-    if (annotation !== undefined) annotations.set(elementName(element), annotation)
-    return element
-  })
-  return annotations
-}
-
-function printerOf(field: Pick<Field<DataType>, 'name' | 'type'>, annotations: Annotations): Printer {
-  const print = valuePrinter(field, annotations)
+/** `path` names the field as a type hint does. */
+function printerOf(data: Data, path: string, isElement: boolean, walk: Walk): Printer {
+  const print = valuePrinter(data, path, isElement, walk)
   return value => (value === null ? 'null' : print(value))
 }
 
-function valuePrinter({ name, type }: Pick<Field<DataType>, 'name' | 'type'>, annotations: Annotations): Printer {
-  const annotation = annotations.get(name)
-  const fields: readonly Field<DataType>[] = (DataType.isMap(type) ? type.children[0]!.type : type).children ?? []
-  const inner = fields.map(field => printerOf(field, annotations))
-  const labels = fields.map(field => `${JSON.stringify(field.name)}:`)
-  if (DataType.isUtf8(type)) return JSON.stringify
-  if (DataType.isInt(type) || DataType.isBool(type) || DataType.isNull(type)) return String
-  if (DataType.isFloat(type))
-    return (value: number) => numberText(value, type.ArrayType === Float64Array ? String(value) : floatText(value))
-  if (DataType.isDecimal(type)) return (value: Uint32Array) => decimalText(unscaledOf(value), type.scale)
-  if (DataType.isDate(type)) return (value: number) => `"${dateText(value)}"`
-  if (DataType.isTimestamp(type)) return (value: bigint) => `"${nanosText(value * NANOS_OF_UNIT[type.unit]!)}Z"`
-  if (DataType.isTime(type)) return (value: bigint | number) => `"${nanosText(BigInt(value) * NANOS_OF_UNIT[type.unit]!).slice(11)}"`
-  if (DataType.isBinary(type) || DataType.isFixedSizeBinary(type)) return (value: Uint8Array) => bytesText(Buffer.from(value), annotation)
-  if (DataType.isList(type)) return (value: never[]) => `[${joined(value, inner[0]!)}]`
-  if (DataType.isMap(type))
-    return (value: [never, never][]) => `{${joined(value, ([key, item]) => `${asName(inner[0]!(key))}:${inner[1]!(item)}`)}}`
-  if (DataType.isStruct(type) && annotation !== 'variant')
-    return (value: Map<string, never>) => `{${joined(fields, (field, at) => labels[at]! + inner[at]!(value.get(field.name)!))}}`
-  throw invalid(`the column ${name} has the unsupported type ${annotation ?? type[Symbol.toStringTag]}`)
+function valuePrinter(data: Data, path: string, isElement: boolean, walk: Walk): Printer {
+  const { type, children } = data
+  if (DataType.isList(type)) {
+    const element = printerOf(children[0]!, path, true, walk)
+    return (value: never[]) => `[${joined(value, element)}]`
+  }
+  if (DataType.isMap(type)) {
+    walk.types?.add(path, 'map')
+    const [keys, values] = children[0]!.children
+    const [key, item] = [printerOf(keys!, path, false, { ...walk, types: null }), printerOf(values!, `${path}.*`, false, walk)]
+    return (value: [never, never][]) => `{${joined(value, pair => `${asName(key(pair[0]))}:${item(pair[1])}`)}}`
+  }
+  if (DataType.isStruct(type) && !(type instanceof PreciseTime)) {
+    walk.types?.add(path, 'struct')
+    const names = (type.children as readonly Field[]).map(({ name }) => name)
+    const labels = names.map(name => `${JSON.stringify(name)}:`)
+    const inner = names.map((name, at) => printerOf(children[at]!, `${path}.${name}`, false, walk))
+    return (value: Map<string, never>) => `{${joined(names, (name, at) => labels[at]! + inner[at]!(value.get(name)!))}}`
+  }
+  const annotation = walk.annotations.next().value ?? null
+  const scalar = scalarOf(data, annotation)
+  if (scalar === null) {
+    const shown = annotation?.kind === 'period' ? `period[${annotation.frequency}]` : (annotation?.kind ?? type[Symbol.toStringTag])
+    throw invalid(`the column ${path} has the unsupported type ${shown}`, 'Cast it to another type when you write the file.')
+  }
+  if (walk.types === null || scalar.type === null) return scalar.print
+  walk.types.add(path, isElement && scalar.type === 'text' ? 'string' : scalar.type)
+  const { fits } = scalar
+  for (let row = 0; fits !== undefined && row < data.length; row++)
+    if (!fits(row) && data.getValid(row))
+      throw invalid(`the column ${path} has a value outside of the range of a table's ${scalar.type}`, INFER_HINT)
+  return scalar.print
 }
 
 /** Quicker than `map` and `join`. */
@@ -97,22 +111,6 @@ function joined<T>(items: readonly T[], print: (item: T, at: number) => string):
   let text = ''
   for (let at = 0; at < items.length; at++) text += at === 0 ? print(items[at]!, at) : `,${print(items[at]!, at)}`
   return text
-}
-
-/** A whole number gets a fraction, so that its column is a DOUBLE whatever the values of a file are. */
-function numberText(value: number, text: string): string {
-  return !Number.isFinite(value) ? `"${value}"` : /[.e]/.test(text) ? text : `${text}.0`
-}
-
-function nanosText(time: bigint): string {
-  const nanos = ((time % 1000n) + 1000n) % 1000n
-  const text = timeText((time - nanos) / 1000n, '')
-  return nanos === 0n ? text : text.padEnd('2026-01-01T00:00:00.000000'.length, '0') + String(nanos).padStart(3, '0')
-}
-
-function bytesText(bytes: Buffer, annotation: string | undefined): string {
-  if (annotation === 'uuid' && bytes.length === 16) return bytes.toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})(.*)/, '"$1-$2-$3-$4-$5"')
-  return JSON.stringify(bytes.toString(annotation === 'enum' ? 'utf8' : 'base64'))
 }
 
 function asName(json: string): string {

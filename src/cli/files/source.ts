@@ -5,7 +5,6 @@ import { open, stat, unlink } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream'
 import type { Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { markedEncoding } from '../../config/text-file.ts'
@@ -20,6 +19,8 @@ const GZIP_MAGIC = '1f8b08'
 export class Source implements AsyncDisposable {
   /** Null for the standard input. */
   readonly path: string | null
+  /** The folder that the user has named in place of the file. */
+  readonly folder: string | null
   /** The first bytes, which show the format. Empty for a terminal. */
   head: Buffer = Buffer.alloc(0)
   isGzipped = false
@@ -31,8 +32,9 @@ export class Source implements AsyncDisposable {
   #size = 0
   #position = 0
 
-  constructor(path: string | null) {
+  constructor(path: string | null, folder: string | null = null) {
     this.path = path
+    this.folder = folder
   }
 
   async open(stdin: Readable & { readonly isTTY?: boolean }): Promise<void> {
@@ -118,9 +120,23 @@ export function textOfHead(head: Buffer): string {
   return new TextDecoder(markedEncoding(head) ?? 'utf-8').decode(head)
 }
 
-function gunzipped(chunks: Chunks): Chunks {
-  // The last stream is destroyed with any error, so its reader gets it.
-  return pipeline(chunks, createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined)
+/** zlib takes a zero after a member for padding, and ignores all that follows. So the rest must be zeros too. */
+async function* gunzipped(chunks: Chunks): Chunks {
+  const gunzip = createGunzip({ chunkSize: CHUNK_BYTES })
+  const feed = async (): Promise<void> => {
+    let length = 0
+    for await (const chunk of chunks) {
+      if (gunzip.bytesWritten === length) await new Promise(resolve => gunzip.write(chunk, resolve))
+      const unread = chunk.subarray(Math.max(0, gunzip.bytesWritten - length))
+      if (unread.some(byte => byte !== 0)) throw new Error(`more data follows the end of gzip at byte ${gunzip.bytesWritten}`)
+      length += chunk.length
+    }
+    gunzip.end()
+  }
+  const feeding = feed()
+  feeding.catch((error: unknown) => gunzip.destroy(error as Error))
+  yield* gunzip
+  await feeding
 }
 
 /** Reads enough bytes to tell the format. It does not wait behind a line, which may be a record of a live feed, unless that is `[`. */

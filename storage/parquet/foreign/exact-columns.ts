@@ -4,7 +4,7 @@
  * and are converted here, and such names are escaped.
  */
 import { isUtf8 } from 'node:buffer'
-import { DataType, Field, List, Map_, Struct, TimestampMicrosecond, Utf8, Vector, makeData, tableFromIPC } from 'apache-arrow'
+import { DataType, Field, List, Map_, Struct, TimestampMicrosecond, Uint16, Utf8, Vector, makeData, tableFromIPC } from 'apache-arrow'
 import type { Data } from 'apache-arrow'
 import { messageOf } from '../../tasks/message-of.ts'
 import { ParquetFormatError } from '../errors.ts'
@@ -31,6 +31,15 @@ const logicalVariant = 16
 /** What the bytes of a leaf stand for; null if the library reads the leaf as it is. */
 type Disguise = 'text' | 'int96' | null
 
+/** An INT96 time with all its digits: a struct of `micros`, a timestamp, and the `nanos` that remain. */
+export class PreciseTime extends Struct {}
+
+export interface Exactness {
+  readonly calendar: LegacyCalendar
+  /** Whether INT96 times that have nanoseconds become `PreciseTime`. Otherwise they are cut, as in Spark. */
+  readonly keepsNanos: boolean
+}
+
 /**
  * Decodes rows of the file that `excerpt` builds; it must pass the footer of that file through `edit`. Returns columns by name. Throws
  * ParquetFormatError.
@@ -38,7 +47,7 @@ type Disguise = 'text' | 'int96' | null
 export function exactVectors(
   excerpt: (edit: (footer: ParquetFooter) => ParquetFooter) => Uint8Array,
   span: RowSpan,
-  calendar: LegacyCalendar,
+  exactness: Exactness,
 ): ReadonlyMap<string, Vector> {
   const leaves: Disguise[] = []
   const file = excerpt(footer => withElements(footer, element => disguised(element, leaves)))
@@ -52,7 +61,7 @@ export function exactVectors(
   }
   const [batch] = batches
   if (batch?.numRows !== span.count) throw new ParquetFormatError('a row group has fewer rows than the footer says')
-  const { type, children } = restored(batch.data, leaves.values(), calendar) as Data<Struct>
+  const { type, children } = restored(batch.data, leaves.values(), exactness) as Data<Struct>
   return new Map(type.children.map(({ name }, i) => [name, new Vector([children[i]!])]))
 }
 
@@ -78,15 +87,15 @@ function disguised(element: ThriftStruct, leaves: Disguise[]): ThriftStruct {
 }
 
 /** Undoes `disguised` on decoded data. `leaves` is consumed in order, because Arrow keeps the leaves in the order of the file. */
-function restored(data: Data, leaves: Iterator<Disguise, undefined>, calendar: LegacyCalendar): Data {
+function restored(data: Data, leaves: Iterator<Disguise, undefined>, exactness: Exactness): Data {
   if (data.children.length === 0 && !DataType.isStruct(data.type)) {
     const disguise = leaves.next().value
     if (disguise === 'text' && DataType.isBinary(data.type)) return asText(data)
     const leaf = disguise === 'int96' && DataType.isFixedSizeBinary(data.type) ? int96AsMicros(data) : data
-    calendar.rebase(leaf, disguise === 'int96')
-    return leaf
+    exactness.calendar.rebase(leaf, disguise === 'int96')
+    return leaf !== data && exactness.keepsNanos ? withNanos(leaf, data) : leaf
   }
-  const children = data.children.map(child => restored(child, leaves, calendar))
+  const children = data.children.map(child => restored(child, leaves, exactness))
   const fields = (data.type.children as readonly Field[]).map(
     ({ name, nullable, metadata }, i) => new Field(name.startsWith(ESCAPE) ? name.slice(1) : name, children[i]!.type, nullable, metadata),
   )
@@ -132,4 +141,14 @@ function int96AsMicros({ length, nullBitmap, nullCount, values }: Data): Data {
   for (let row = 0, at = 0; row < length; row++, at += INT96_BYTES)
     micros[row] = BigInt(view.getInt32(at + 8, true) - JULIAN_DAY_OF_EPOCH) * 86_400_000_000n + view.getBigInt64(at, true) / 1000n
   return makeData({ type: new TimestampMicrosecond('UTC'), length, nullBitmap, nullCount, data: micros })
+}
+
+function withNanos(micros: Data, { length, nullBitmap, nullCount, values }: Data): Data {
+  const bytes = values as Uint8Array
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const rests = new Uint16Array(length).map((_, row) => Number(view.getBigInt64(row * INT96_BYTES, true) % 1000n))
+  if (rests.every(rest => rest === 0)) return micros
+  const nanos = makeData({ type: new Uint16(), length, data: rests })
+  const type = new PreciseTime([new Field('micros', micros.type, true), new Field('nanos', nanos.type)])
+  return makeData({ type, length, nullBitmap, nullCount, children: [micros, nanos] })
 }

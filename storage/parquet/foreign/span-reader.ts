@@ -5,6 +5,7 @@ import { readExactly } from '../byte-source.ts'
 import type { RangeReader } from '../byte-source.ts'
 import { ParquetFormatError } from '../errors.ts'
 import { exactVectors } from './exact-columns.ts'
+import type { Exactness } from './exact-columns.ts'
 import { entryBytesOf, pagesWithRows, withLength } from '../format/chunk-pages.ts'
 import type { ChunkMarks, ChunkSource } from '../format/chunk-pages.ts'
 import { concatenate, excerpt } from '../format/footer.ts'
@@ -47,14 +48,14 @@ export class SpanReader {
   readonly #reader: RangeReader
   readonly #footer: ParquetFooter
   readonly #repetitions: readonly number[]
-  readonly #calendar: LegacyCalendar
+  readonly #exactness: Exactness
   #whole: { readonly group: RowGroup; readonly bytes: Uint8Array } | null = null
 
-  constructor(reader: RangeReader, footer: ParquetFooter, marks: PageMarks = new Map()) {
+  constructor(reader: RangeReader, footer: ParquetFooter, marks: PageMarks = new Map(), { keepsNanos = false } = {}) {
     this.#reader = reader
     this.#footer = footer
     this.#repetitions = leafLevels(footer).map(leaf => leaf.repetitionMax)
-    this.#calendar = new LegacyCalendar(footer)
+    this.#exactness = { calendar: new LegacyCalendar(footer), keepsNanos }
     this.marks = marks
   }
 
@@ -71,7 +72,7 @@ export class SpanReader {
     const fetched = await this.#fetch(group, isWanted, span)
     if (fetched === null) return { vectors: new Map(), count: span.count }
     const count = Math.max(1, Math.min(span.count, Math.floor(bytesMax / Math.max(1, fetched.entryBytesPerRow))))
-    return { vectors: exactVectors(fetched.excerpt, { start: span.start, count }, this.#calendar), count }
+    return { vectors: exactVectors(fetched.excerpt, { start: span.start, count }, this.#exactness), count }
   }
 
   /** Decodes columns of the topic schema. The view points into the Parquet library's memory, so `use` must not call the library. */

@@ -148,7 +148,10 @@ export const recordRoutes = {
     id: 'produceRecords',
     summary: 'Produce records; responds once they are durable',
     exposes: 'change',
-    input: z.strictObject({ topic: topicName, records: z.array(newRecord).min(1).max(10_000) }),
+    input: z.strictObject({
+      topic: topicName,
+      records: z.array(newRecord).max(10_000).describe('An empty list only creates the topic, as a record would.'),
+    }),
     output: z.object({
       records: z.array(z.object({ partition, offset })).describe('Partition and offset of each record, in request order.'),
     }),

@@ -15,6 +15,8 @@ const BYTES_MAX = 16 * 1024 * 1024
 const DECIMAL_BYTES_MAX = 512
 const nanosPerUnit: Readonly<Record<string, bigint>> = { millis: 1_000_000n, micros: 1000n, nanos: 1n }
 
+const ambiguous = Symbol('ambiguous')
+
 /** Why a value does not fit. `path` leads to it from the value that was being written. */
 interface Misfit {
   readonly path: readonly (string | number)[]
@@ -42,6 +44,8 @@ export class AvroWriter {
 
   #value(type: AvroType, json: unknown): Misfit | null {
     if (this.#out.used > BYTES_MAX) throw new Error('the encoded data would exceed 16 MiB')
+    if (json === ambiguous)
+      return { path: ['bytes'], problem: 'could be Base64 or its own characters; write Base64 without the name of the branch' }
     if (type.kind === 'union') return this.#union(type.branches, json)
     if (type.kind === 'array' && Array.isArray(json)) return this.#items(type.element, [...json.entries()])
     if (type.kind === 'map' && isObject(json)) return this.#items(type.element, Object.entries(json))
@@ -168,13 +172,17 @@ export class AvroWriter {
 }
 
 /**
- * Avro's own JSON encoding names the branches of unions, and writes a decimal as the string of its bytes. Returns such a decimal as a number.
- * A string such as `"1.5"` is returned as it is, because it may well mean its digits.
+ * Avro's own JSON encoding names the branches of unions, and writes bytes as a string with one character for each. Returns such bytes as
+ * Base64, or a decimal as a number. A decimal such as `"1.5"` is returned as it is, because it may well mean its digits. Returns `ambiguous`
+ * for other bytes that are valid Base64 too.
  */
 function inBranch(type: AvroType, json: unknown): unknown {
-  if ((type.kind !== 'bytes' && type.kind !== 'fixed') || type.json['logicalType'] !== 'decimal') return json
-  if (typeof json !== 'string' || /^-?\d+\.\d+$/.test(json)) return json
-  return decimalOfBytes(json, type.json, type.kind === 'fixed' ? type.size : null) ?? json
+  if ((type.kind !== 'bytes' && type.kind !== 'fixed') || typeof json !== 'string' || json === '') return json
+  const size = type.kind === 'fixed' ? type.size : null
+  if (type.json['logicalType'] === 'decimal') return /^-?\d+\.\d+$/.test(json) ? json : (decimalOfBytes(json, type.json, size) ?? json)
+  const bytes = Buffer.from(json, 'latin1')
+  if (bytes.toString('latin1') !== json || bytes.length !== (size ?? bytes.length)) return json
+  return size === null && bytesOf(json, {}, null) !== null ? ambiguous : bytes.toString('base64')
 }
 
 /** Returns null unless the characters are the bytes of a decimal of this type. */

@@ -1,0 +1,146 @@
+/** Carries the types of Parquet files to a topic as type hints, so that its table does not infer them from the JSON of the rows. */
+import { parsedDecimalType, widerDecimal } from '../../../storage/values/decimal-type.ts'
+import { HINTS, hintFor, pairsIn } from '../../../storage/values/json-forms/hints.ts'
+import type { Hint, HintPair } from '../../../storage/values/json-forms/hints.ts'
+import { ApiError } from '../../http/api/contract/api-error.ts'
+import type { TopicDetail } from '../../http/api/contract/topics.ts'
+import type { Client } from '../client/client.ts'
+import type { ColumnType } from './csv-readings.ts'
+import { invalid } from './refusal.ts'
+import { recentTypes } from './topic-facts.ts'
+
+export const INFER_HINT = 'To send the rows all the same, and let the table infer its types from them, use --infer-types.'
+
+type Replacements = Readonly<Record<string, string | null>>
+
+const COLUMNS = 'bayou.value.columns.max'
+const COLUMNS_MAX = 1000
+const LISTED_MAX = 5
+/** JSON shows these types by itself. */
+const evident: ReadonlySet<string | null> = new Set([null, 'bigint', 'boolean', 'date', 'timestamp', 'struct'])
+/** The records that a topic has may not fit into a narrow column. */
+const wide: Replacements = { int: 'bigint', float: 'double' }
+/** For a cluster that can still be rolled back. */
+const old: Replacements = { ...wide, string: null, time: 'text' }
+const wholeDigits: Replacements = { int: 'decimal(10,0)', bigint: 'decimal(19,0)' }
+
+/** The types of the fields of all files of a command. */
+export class FileTypes {
+  /** By the paths that type hints use. */
+  readonly byPath = new Map<string, string>()
+
+  /** Throws ApiError. */
+  add(path: string, type: string): void {
+    if (type.startsWith('decimal') && parsedDecimalType(type) === null)
+      throw invalid(`the column ${path} has the type ${type}, but a table has at most 38 digits`, INFER_HINT)
+    if (path === '') throw invalid('a column has no name', INFER_HINT)
+    const before = this.byPath.get(path) ?? type
+    const both = joined(before, type)
+    if (both === null) throw invalid(`the column ${path} has the type ${type}, but also the type ${before}`, INFER_HINT)
+    this.byPath.set(path, both)
+  }
+}
+
+/** Sets the configs that the topic lacks for these types, and returns the new hints. `detail` is null for a new topic. Throws ApiError. */
+export async function carryTypes(api: Client, topic: string, detail: TopicDetail | null, { byPath }: FileTypes): Promise<HintPair[]> {
+  const stated = [...byPath].filter(([, type]) => !evident.has(type)).map(([path]) => path)
+  // An empty request creates the topic as its first record would.
+  if (detail === null) await api.produce(topic, [])
+  try {
+    const { configs } = await api.call('GET /topics/:topic/configs', { topic })
+    const config = (wanted: string): string => configs.find(({ name }) => name === wanted)?.value ?? ''
+    if (config('bayou.value.format') === 'bytes') return []
+    const [own, known, columns] = [pairsIn(config(HINTS)), await recentTypes(api, detail), columnsFor(byPath)]
+    const set = async (replacements: Replacements): Promise<HintPair[]> => {
+      const hints = withTypes(own, byPath, known, replacements)
+      const added = hints.filter(hint => !own.includes(hint))
+      const changes = {
+        ...(added.length > 0 && { [HINTS]: hints.map(hint => hint.join(':')).join() }),
+        ...(columns > Number(config(COLUMNS)) && { [COLUMNS]: String(columns) }),
+      }
+      if (Object.keys(changes).length > 0) await api.call('PATCH /topics/:topic/configs', { topic, configs: changes })
+      return added
+    }
+    return await set((detail?.records ?? 0) > 0 ? wide : {}).catch(async (error: unknown) => {
+      if (!(error instanceof ApiError) || error.code !== 'INVALID_CONFIG') throw error
+      return await set(old)
+    })
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code === 'INVALID_RECORD') throw error
+    if (error.status === 403 && stated.length === 0) return []
+    const names = stated.slice(0, LISTED_MAX).join(', ') + (stated.length > LISTED_MAX ? ' and others' : '')
+    const problem = `${topic} cannot get the types of the columns ${names}: ${error.message.replace(/\.$/, '')}`
+    throw new ApiError(error.status, error.code, problem, INFER_HINT)
+  }
+}
+
+/** Returns the hints `own` with those that `types` need. `known` are the types of the topic's newest records. Throws ApiError. */
+export function withTypes(
+  own: readonly HintPair[],
+  types: ReadonlyMap<string, string>,
+  known: ReadonlyMap<string, ColumnType>,
+  replacements: Replacements,
+): HintPair[] {
+  const conflict = (path: string, present: string): ApiError =>
+    invalid(
+      `the column ${path} has the type ${types.get(path)!}, but ${present} in the topic`,
+      `Cast it, or change ${HINTS}. ${INFER_HINT}`,
+    )
+  const needed = new Map<string, string>()
+  const ownType = typeFinder(own)
+  for (const [path, type] of types) {
+    const [hint, kind] = [ownType(path), known.get(path)]
+    if (hint === undefined && kind !== undefined && kind !== kindOf(type)) throw conflict(path, `${kind}s`)
+    const wanted = hint === undefined ? type : joined(hint, type)
+    if (wanted === null) throw conflict(path, `the hint ${hint}`)
+    const usable = Object.hasOwn(replacements, wanted) ? replacements[wanted]! : wanted
+    // Text stays text without a hint, and a new hint would make the table backfill.
+    if (wanted !== hint && (hint !== undefined || (!evident.has(usable) && !(usable === 'text' && kind === 'text'))))
+      needed.set(path, usable)
+  }
+  // A hint cannot have a comma, or spaces at its ends, but `*` matches them.
+  const added = new Map(Array.from(needed, ([path, type]) => [path.replaceAll(/,|^\s|\s$/g, '*'), type]))
+  const kept = own.filter(([pattern]) => !added.has(pattern))
+  const isPattern = ([pattern]: HintPair): boolean => pattern.includes('*')
+  const hints = [...added.entries().filter(hint => !isPattern(hint)), ...kept, ...added.entries().filter(isPattern)]
+  const typeOf = typeFinder(hints)
+  for (const [path, type] of types) {
+    const hint = typeOf(path)
+    if (hint !== undefined && joined(hint, type) !== hint) throw conflict(path, `the hint ${hint}`)
+  }
+  return hints
+}
+
+/** Returns the function that finds the type of the first hint for a field. */
+function typeFinder(pairs: readonly HintPair[]): (path: string) => string | undefined {
+  const patterns = pairs.map(([path]): Hint => ({ path, type: 'map' }))
+  return path => pairs[patterns.indexOf(hintFor(patterns, path)!)]?.[1]
+}
+
+/** Returns the type that takes the values of both, which is `present` if that does, or null if there is none. */
+function joined(present: string, type: string): string | null {
+  const areAmong = (...types: string[]): boolean => types.includes(present) && types.includes(type)
+  if (present === type || (present.startsWith('epoch-') && kindOf(type) === 'number')) return present
+  if (present === 'text' && ['string', 'time', 'map', 'struct'].includes(type)) return present
+  if (present === 'map' && type === 'struct') return present
+  if (areAmong('text', 'string', 'time')) return 'string'
+  if (areAmong('date', 'timestamp') || (present === 'timestamp' && type === 'text')) return 'timestamp'
+  if (areAmong('int', 'bigint')) return 'bigint'
+  if (areAmong('int', 'bigint', 'float', 'double')) return 'double'
+  return widerDecimal(wholeDigits[present] ?? present, wholeDigits[type] ?? type)
+}
+
+/** What the JSON of a type looks like. */
+function kindOf(type: string): ColumnType | null {
+  if (/^(int|bigint|float|double|decimal)/.test(type)) return 'number'
+  if (type === 'date' || type === 'timestamp') return 'date'
+  return type === 'boolean' ? type : type === 'map' || type === 'struct' ? null : 'text'
+}
+
+/** Counts the keys of maps too, and leaves room for the nanoseconds of times. Throws ApiError. */
+function columnsFor(types: ReadonlyMap<string, string>): number {
+  const leaves = [...types].filter(([, type]) => type !== 'struct')
+  if (leaves.length > COLUMNS_MAX)
+    throw invalid(`the column ${leaves[COLUMNS_MAX]![0]} is beyond the ${COLUMNS_MAX} that a table has for JSON`, INFER_HINT)
+  return Math.min(COLUMNS_MAX, leaves.length + leaves.filter(([, type]) => type === 'timestamp').length)
+}
