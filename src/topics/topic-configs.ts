@@ -301,10 +301,10 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     name: 'bayou.value.validate',
     type: 'string',
     default: 'none',
-    check: oneOf(['none', 'id', 'full']),
+    check: oneOf(['none', 'id', 'full', 'columns']),
     isKeyword: true,
     documentation:
-      'Broker-side schema validation of produced values. `id`: a value must have a schema id from the subject TOPIC-value. `full`: it must also conform to that schema; with bayou.value.subject, values without an id are accepted if they conform to its latest version. Tombstones are always accepted.',
+      'Broker-side schema validation of produced values. `id`: a value must have a schema id from the subject TOPIC-value. `full`: it must also conform to that schema; with bayou.value.subject, values without an id are accepted if they conform to its latest version. `columns`: every field of a value must fit a column that the table has. Tombstones are always accepted.',
   },
   {
     name: 'bayou.value.json.types',
@@ -322,6 +322,15 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: jsonHints,
     documentation:
       'Type hints for JSON fields, as comma-separated PATH:TYPE pairs, such as **.price:decimal(10,2),ts_ms:epoch-millis,labels:map.',
+  },
+  {
+    name: 'bayou.value.columns',
+    type: 'string',
+    default: 'evolving',
+    check: oneOf(['evolving', 'fixed']),
+    isKeyword: true,
+    documentation:
+      'Whether messages may add columns to the table and change their types. With `fixed`, they do not once the table has columns, and further fields are only in the column `value`.',
   },
   {
     name: 'bayou.value.columns.max',

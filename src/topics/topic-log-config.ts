@@ -79,6 +79,7 @@ function valuesOf(value: Value): Pick<TopicLogConfig, 'values'> {
     values: {
       format,
       columnsMax: Number(value('bayou.value.columns.max')),
+      ...(value('bayou.value.columns') === 'fixed' && { hasFixedColumns: true }),
       ...(keyFormat !== 'bytes' && { keyFormat }),
       ...(hasSchemas(format) && subjectOf(value)),
       ...(format !== 'bytes' && jsonHintsOf(value)),
@@ -101,6 +102,7 @@ function jsonHintsOf(value: Value): { jsonHints?: readonly Hint[] } {
 
 function validationOf(value: Value): Pick<TopicLogConfig, 'validation'> {
   const depth = value('bayou.value.validate')
+  if (depth === 'columns') return { validation: depth }
   return depth === 'id' || depth === 'full' ? { validation: { depth, ...subjectOf(value) } } : {}
 }
 

@@ -1,12 +1,12 @@
 /**
  * Says which message values are missing from a table's columns. These flaws follow from the *marks* of the files, which say how their rows
- * were typed, and from `Typing`, the table property that says how they should be typed. The property `bayou.column.flaws` has them as of the
- * last change of the metadata (`metadata-changes.ts`), without malformed messages.
+ * were typed, and from `Typing`, the table property that says how they should be typed. The property `bayou.column.flaws` has them without
+ * malformed messages, and may keep one that has ended (`metadata-changes.ts`).
  */
 import { isOwnDataFile } from '../paths.ts'
 import { countedMark, subjectKey, unmarkedMark, untypedMark } from '../values/auto/marks.ts'
 import { parsedLack } from '../values/lack-marks.ts'
-import { keyColumn, schemaColumn } from '../values/value-fields.ts'
+import { hasValueColumns } from '../values/value-fields.ts'
 import type { Metadata } from './actions.ts'
 import { namesOf } from './flaws.ts'
 import { currentProperty } from './schema.ts'
@@ -46,7 +46,7 @@ function statableFlawsOf(metadata: Metadata, table: FlawedTable): ColumnFlaw[] {
 }
 
 function hasColumns(metadata: Metadata): boolean {
-  return valueFieldsOf(metadata).some(({ name }) => name !== keyColumn && name !== schemaColumn)
+  return hasValueColumns(valueFieldsOf(metadata))
 }
 
 /** Whether some columns have the first of several values of their field. */
@@ -54,19 +54,33 @@ export function hasRepeatedFields(table: FlawedTable): boolean {
   return columnFlawsIn(table).some(flaw => reasonOf(flaw) === 'repeated')
 }
 
-const lastFlaws = new WeakMap<SnapshotView, { readonly version: number; readonly flaws: readonly string[] }>()
+interface LoadedTable {
+  readonly isLoaded: boolean
+  readonly snapshot: SnapshotView
+}
 
-/** The texts of `columnFlawsIn`, cached per version. Empty for a table that is not loaded. */
-export function columnFlawsOf(table: { readonly isLoaded: boolean; readonly snapshot: SnapshotView }): readonly string[] {
+const lastFlaws = new WeakMap<SnapshotView, { readonly version: number; readonly flaws: readonly ColumnFlaw[] }>()
+
+/** `columnFlawsIn`, cached per version. Empty for a table that is not loaded. */
+function cachedFlawsOf(table: LoadedTable): readonly ColumnFlaw[] {
   if (!table.isLoaded) return []
   const { snapshot } = table
   const { version, metadata } = snapshot
   if (lastFlaws.get(snapshot)?.version !== version)
     lastFlaws.set(snapshot, {
       version,
-      flaws: textsOf(columnFlawsIn({ metadata, files: [...snapshot.allFiles()], inheritedLacks: inheritedLacksOf(snapshot) })),
+      flaws: columnFlawsIn({ metadata, files: [...snapshot.allFiles()], inheritedLacks: inheritedLacksOf(snapshot) }),
     })
   return lastFlaws.get(snapshot)!.flaws
+}
+
+export function columnFlawsOf(table: LoadedTable): readonly string[] {
+  return textsOf(cachedFlawsOf(table))
+}
+
+/** Whether the columns lack values of fields. A malformed message has none, and may be a line of a text log. */
+export function lacksFields(table: LoadedTable): boolean {
+  return cachedFlawsOf(table).some(flaw => reasonOf(flaw) !== 'malformed')
 }
 
 /** Returns `after` with updated flaws. `table` has the files after a commit, and the metadata before it. */
@@ -76,6 +90,11 @@ export function withColumnFlaws(after: Metadata, table: FlawedTable): Metadata {
 
 export function isInOtherColumn(flaw: ColumnFlaw): boolean {
   return reasonOf(flaw) === 'moved'
+}
+
+/** The flaws that these marks of files state, without malformed messages. */
+export function flawsOfMarks(marks: Iterable<string>): ColumnFlaw[] {
+  return withLacks([], marks)
 }
 
 function lacksOf(table: FlawedTable): ColumnFlaw[] {

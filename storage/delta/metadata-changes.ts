@@ -1,17 +1,19 @@
 /**
- * Decides whether a commit has a `metaData` action, which fails the running appends of Spark and delta-rs (ADR 8). A flaw in a message is
- * no reason for one. The properties that report such flaws are updated when the columns, or the way they are filled, change anyway.
+ * Decides whether a commit has a `metaData` action, which fails the running appends of Spark and delta-rs (ADR 8). A flaw in messages is a
+ * reason for one only when it first appears. Otherwise the properties that report such flaws are updated when the columns, or the way they
+ * are filled, change anyway.
  */
-import { expectedGaps, isGap } from '../values/auto/marks.ts'
+import { expectedGaps, isGap, partsOf } from '../values/auto/marks.ts'
 import { decodePath } from './actions.ts'
 import type { Metadata } from './actions.ts'
 import { appendedSuffix } from './app-ids.ts'
-import { isInOtherColumn, withColumnFlaws } from './column-flaws.ts'
+import { flawsOfMarks, isInOtherColumn, withColumnFlaws } from './column-flaws.ts'
 import { withCompleteness } from './completeness.ts'
 import type { Actions } from './completeness.ts'
 import { currentProperty } from './schema.ts'
 import type { SnapshotView } from './snapshot.ts'
 import { keyOfFlaw, statedLacks } from './stated-flaws.ts'
+import type { ColumnFlaw } from './stated-flaws.ts'
 import { inheritedLacksOf } from './table-state.ts'
 import { isSameTyping, lacksValues, marksIn, marksOfAdd, typingOf, wasTyped, withTyping } from './typing.ts'
 import type { MarkedFile, Typing } from './typing.ts'
@@ -33,13 +35,16 @@ export function metadataAfter(wanted: Metadata, table: SnapshotView, actions: Ac
   // Without flaws, `isComplete` only says whether a backfill is under way.
   const isBackfillNews = (metadata: Metadata): boolean =>
     typingOf(metadata)?.isComplete !== typingOf(before)?.isComplete && stated.every(isInOtherColumn)
-  if (!changesColumns && (added.some(lacksValues) || !(mayWithdraw || isBackfillNews(typed)))) return before
+  const isNew = ({ code }: ColumnFlaw): boolean => !stated.some(flaw => flaw.code === code || code.startsWith(`${flaw.code}:`))
+  const mayState = flawsOfMarks(marksIn(added)).some(isNew)
+  if (!changesColumns && !mayState && (added.some(lacksValues) || !(mayWithdraw || isBackfillNews(typed)))) return before
 
   const removed = new Set(actions.removes.map(({ path }) => path))
   const files = [...Array.from(table.allFiles()).filter(({ path }) => !removed.has(path)), ...added]
   const after = withColumnFlaws(withGaps(typed, files), { metadata: before, files, inheritedLacks: inheritedLacksOf(table) })
   if (changesColumns) return after
   const lacks = statedLacks(after)
+  if (mayState && lacks.some(isNew)) return after
   const remaining = new Set(lacks.map(keyOfFlaw))
   const withdraws = mayWithdraw && stated.some(flaw => !remaining.has(keyOfFlaw(flaw)))
   return lacks.every(isInOtherColumn) && (withdraws || isBackfillNews(after)) ? after : before
@@ -57,8 +62,15 @@ function rulesOf(metadata: Metadata): Typing | null {
 function withGaps(metadata: Metadata, files: readonly MarkedFile[]): Metadata {
   const typing = typingOf(metadata)
   if (typing === null) return metadata
-  const expected = { ...typing.expected, ...expectedGaps(marksIn(files), valueFieldsOf(metadata)) }
-  return withTyping(metadata, { ...typing, expected, ...(files.some(lacksValues) && { isComplete: false, wasTyped: wasTyped(typing) }) })
+  const marks = marksIn(files)
+  const gaps = expectedGaps(marks, valueFieldsOf(metadata))
+  const isClosed = ([key, value]: readonly [string, string]): boolean => gaps[key] !== value
+  const lacks = files.some(lacksValues) || marks.values().filter(isGap).map(partsOf).some(isClosed)
+  return withTyping(metadata, {
+    ...typing,
+    expected: { ...typing.expected, ...gaps },
+    ...(lacks && { isComplete: false, wasTyped: wasTyped(typing) }),
+  })
 }
 
 function hasHadAppends({ txns }: SnapshotView): boolean {

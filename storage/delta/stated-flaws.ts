@@ -29,7 +29,7 @@ const FROM_VALUE = 'read the original data from the value column'
 const lackTexts: Readonly<Record<Exclude<LackReason, 'ids'>, (field: string) => string>> = {
   limit: () =>
     `some fields have no column, because the table has reached bayou.value.columns.max, or the ${declaredColumnsMax} columns that the auto ` +
-    `format allows for a schema; raise bayou.value.columns.max, or ${FROM_VALUE}`,
+    `format allows for a schema, or its columns are fixed; raise bayou.value.columns.max, unset bayou.value.columns, or ${FROM_VALUE}`,
   map: () => 'some keys of a map have no column; declare the map in bayou.value.json.hints, as PATH:map or PATH:text',
   name: () => `some fields have no column, because their name is empty or too long; ${FROM_VALUE}`,
   type: field =>

@@ -40,7 +40,7 @@ export function typingProgress({ metadata, files }: Table, config: Parameters<ty
   const isStale = stalenessUnder(typing ?? { format, expected: {}, isComplete: false })
   // Rows that other programs have appended are typed when they have got their offsets.
   const stale = files.filter(file => file.range.kind !== 'none' && isStale(file))
-  const wishes = typing?.settled === undefined ? tooNarrow(valueFieldsOf(metadata), marksIn(files)) : []
+  const wishes = typing?.settled === undefined && config?.hasFixedColumns !== true ? tooNarrow(valueFieldsOf(metadata), marksIn(files)) : []
   const changing = [...new Set([...(typing?.swap?.columns ?? []), ...wishes])]
   const left = typing?.swap === undefined && changing.length === 0 ? stale : files.filter(file => isTyped(file) || isStale(file))
   const bytes = left.reduce((sum, file) => sum + file.objectBytes, 0)
@@ -59,7 +59,7 @@ export function typingProgress({ metadata, files }: Table, config: Parameters<ty
  * Returns the columns that lack the values of some rows until they get a wider type. `marks` say how the rows of the data files were typed;
  * a *wish* is a mark that names a column and the type that it needs.
  */
-function tooNarrow(columns: readonly ValueField[], marks: ReadonlySet<string>): string[] {
+export function tooNarrow(columns: readonly ValueField[], marks: Iterable<string>): string[] {
   return [...marks].flatMap(mark => {
     const wish = parsedWish(mark)
     const type = wish === null ? undefined : leafTypeAt(columns, wish.path)

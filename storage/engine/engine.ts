@@ -446,7 +446,7 @@ export class StorageEngine implements PartitionHost {
     return this.#services.layouts
   }
 
-  get validation(): Pick<ValueValidation, 'check'> {
+  get validation(): Pick<ValueValidation, 'check' | 'checkColumns'> {
     return this.#services.validation
   }
 

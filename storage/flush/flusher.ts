@@ -21,6 +21,7 @@ import { SingleFlight } from '../tasks/single-flight.ts'
 import type { Slots } from '../tasks/slots.ts'
 import { TimeSlice } from '../tasks/time-slices.ts'
 import { joinedCounts } from '../values/as-bytes-reasons.ts'
+import { parsedWish } from '../values/auto/marks.ts'
 import { assertNever } from '../types.ts'
 import { hasCommitMarkers, propose, report } from './cut.ts'
 import type { Cut } from './cut.ts'
@@ -373,6 +374,8 @@ export class Flusher {
   async #widen({ files }: Prepared): Promise<void> {
     const fractions = files.flatMap(({ encoded }) => encoded.values?.fractions ?? [])
     if (fractions.length > 0 && !this.#shard.scope.isClosed) await this.#shard.widen(fractions)
+    const wishes = files.flatMap(({ encoded }) => encoded.values?.marks.filter(mark => parsedWish(mark) !== null) ?? [])
+    if (wishes.length > 0 && !this.#shard.isSplit) await this.#deps.slots.lend(this.#shard.swapFor(wishes))
   }
 
   async #prepare(plan: FlushPlan): Promise<Prepared> {

@@ -37,6 +37,8 @@ export interface FlushedShard {
   committed(files: readonly CommittedFile[]): void
   /** Widens these BIGINT columns to DOUBLE, if possible. Files with the old type then conflict, and are written again. Never rejects. */
   widen(columns: readonly ColumnPath[]): Promise<void>
+  /** The same with the format `auto`, for the `wishMark`s of files. */
+  swapFor(wishes: readonly string[]): Promise<void>
   /** Reads the journal. Returns false if another broker has taken over or the topic is deleted: then lane objects are gone for a good reason. */
   isStillLed(): Promise<boolean>
   /**

@@ -13,7 +13,8 @@ import { parseMarks } from '../values/auto/marks.ts'
 import { isCandidateMark, parsedCandidateMark } from '../values/auto/candidate-marks.ts'
 import { joinedFields } from '../values/schema-growth.ts'
 import type { ValueField } from '../values/schema-growth.ts'
-import { keyColumn } from '../values/value-fields.ts'
+import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
+import { hasValueColumns, keyColumn } from '../values/value-fields.ts'
 import { hasSchemas } from '../values/value-formats.ts'
 import type { AsBytesCounts } from '../values/as-bytes-reasons.ts'
 import { GrowingColumns, encodeGrowing } from './growing-columns.ts'
@@ -123,6 +124,17 @@ export class TypedEncoding {
     const schemas = (this.#schemas ??= new TopicSchemas(this.#shard.name, services.layouts, () => services.clock.monotonic()))
     const lookups = schemas.forFile(config)
     return await (config.subject !== undefined || schemas.newest.isDue ? aside(lookups) : lookups)
+  }
+
+  /** Encodes values with the present columns, and keeps nothing of it. Returns null if the table has no columns. It must be loaded. */
+  async trial<Result extends { readonly values: TypedValues }>(
+    attempt: (options: ValueOptions) => Promise<Result>,
+  ): Promise<Result | null> {
+    const [{ values }, { all, epoch }] = [this.#shard.config, this.columns]
+    if (values === undefined || values.format === 'bytes' || !hasValueColumns(all)) return null
+    const { keyFormat: _, ...ofValues } = values
+    const config = { ...ofValues, hasOldRules: this.hasOldRules, hasFixedColumns: true }
+    return await encodeGrowing({ config, columns: new GrowingColumns(() => all, epoch), lookups: await this.lookupsFor(config) }, attempt)
   }
 
   async #encode(config: ValuesConfig, request: Request, aside: Aside): Promise<EncodedFile> {

@@ -43,8 +43,8 @@ export interface TopicLogConfig extends RetentionRule {
   readonly values?: ValuesConfig
   /** With the format `auto`, a backfill starts only if the data files to rewrite total at most this many bytes. No limit if absent. */
   readonly backfillBytesMax?: number
-  /** Present if producers may write only values that have a schema. */
-  readonly validation?: ValidationRules
+  /** Present if producers may write only values that have a schema, or that fit the table's columns. */
+  readonly validation?: ValidationRules | 'columns'
   /** Set if the log takes only copies of the batches of another cluster. Its start follows that of the source, and not the retention. */
   readonly isMirror?: true
   /** For a promoted mirror, by partition: the offset below which the batches are copies. */

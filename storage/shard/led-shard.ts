@@ -57,6 +57,8 @@ import type { ShardFacts, ShardServices } from './shard-services.ts'
 
 /** Longest time that a reader waits for a backfill. */
 const BACKFILL_WAIT_MAX_MS = 8000
+/** Longest time that a flush waits for a swap. */
+const SWAP_WAIT_MAX_MS = 30_000
 /** In a recovery, a large log is read this much later, so that the clients that have waited get the processor first. */
 const LARGE_LOG_DELAY_MS = 1000
 
@@ -238,7 +240,10 @@ export class LedShard implements OwningShard, RetainedShard {
     this.config = config
     for (const log of this.logs) log.setConfig(config)
     for (const log of this.logs) log.hide(this.isSoftDeleted)
-    const isOtherwiseTyped = formatHash(before.values) !== formatHash(config.values) || before.backfillBytesMax !== config.backfillBytesMax
+    const isOtherwiseTyped =
+      formatHash(before.values) !== formatHash(config.values) ||
+      before.backfillBytesMax !== config.backfillBytesMax ||
+      before.values?.hasFixedColumns !== config.values?.hasFixedColumns
     if (isOtherwiseTyped && (isAuto(before.values) || runsBackfills(this)) && this.#mayRewrite) this.maintenance.requestPass()
     if (before.pollIntervalMs === undefined && config.pollIntervalMs !== undefined && this.phase === 'flushing')
       this.appendedIf(hasAppendedWork)?.changed()
@@ -423,15 +428,16 @@ export class LedShard implements OwningShard, RetainedShard {
    * Advances the backfill for a reader. The reader does not fail if the backfill fails or takes long: the table says what its rows lack.
    */
   async #backfillForRead(): Promise<TablePlace> {
-    const { env, maintenance } = this.#services
     await this.ensureTable()
-    const turns = this.scope.attempt(
-      () => this.backfill.advanceForReader(advance => this.maintenance.urgentStep(advance)),
-      error => maintenance.observer.failed(this.name, 'retyping', error),
-    )
-    await withTimeout(env.clock, BACKFILL_WAIT_MAX_MS, turns, this.scope.signal)
-    if (this.backfill.state === 'more') this.maintenance.requestPass()
+    await this.#awaitBackfill(BACKFILL_WAIT_MAX_MS, () => this.backfill.advanceForReader(step => this.maintenance.urgentStep(step)))
     return placeOf(this.table)
+  }
+
+  async #awaitBackfill(waitMs: number, advance: () => Promise<void>): Promise<void> {
+    const { env, maintenance } = this.#services
+    const turns = this.scope.attempt(advance, error => maintenance.observer.failed(this.name, 'retyping', error))
+    await withTimeout(env.clock, waitMs, turns, this.scope.signal)
+    if (this.backfill.state === 'more') this.maintenance.requestPass()
   }
 
   /** Whether the table may have files, and this process may write to it. */
@@ -471,6 +477,12 @@ export class LedShard implements OwningShard, RetainedShard {
 
   widen(columns: readonly ColumnPath[]): Promise<void> {
     return (this.#widening ??= new ColumnWidening(this, this.#services.widening)).widen(columns)
+  }
+
+  async swapFor(wishes: readonly string[]): Promise<void> {
+    // A shutdown or a move must not wait.
+    if (!this.#mayRewrite || this.#services.host.isClosing || this.isClosed) return
+    await this.#awaitBackfill(SWAP_WAIT_MAX_MS, () => this.backfill.advanceForFlush(wishes, step => this.maintenance.urgentStep(step)))
   }
 
   committed(files: readonly CommittedFile[]): void {

@@ -66,6 +66,19 @@ export function setRoundedBytes(
   return setUnscaled(column, entry, (unscaled + (unscaled < 0n ? -unit : unit) / 2n) / unit) ? 'rounded' : null
 }
 
+/**
+ * As `setScaled`, for the result of a computation with doubles, such as 3.3000000000000003. That has at least 14 digits, and is within a
+ * thousandth of the column's last place of a value that the column can hold.
+ */
+export function setWithoutError(column: LeafColumn, entry: number, unscaled: bigint, scale: number): boolean {
+  const size = unscaled < 0n ? -unscaled : unscaled
+  if (size < powers[13]! || scale <= column.scale || scale > scaleMax) return false
+  const unit = powers[scale - column.scale]!
+  const rounded = (size + unit / 2n) / unit
+  const error = (size - rounded * unit) * 1000n
+  return error <= unit && -error <= unit && setUnscaled(column, entry, unscaled < 0n ? -rounded : rounded)
+}
+
 function integerOf(bytes: Uint8Array, start: number, end: number): bigint | null {
   if (end <= start || end - start > unscaledBytesMax) return null
   let value = BigInt((bytes[start]! << 24) >> 24)

@@ -40,6 +40,8 @@ export interface GrowthLimits {
   readonly widens?: boolean
   /** Set if release 0.10.0 or an earlier one has typed the table, for which numbers in quotes and local times were texts. */
   readonly hasOldRules?: boolean
+  /** See `RecordFormats`. */
+  readonly mayRollBack?: boolean
   /** For a derived topic: the SQL types of its query, which count whatever the values look like. */
   readonly sqlTypes?: readonly FieldSqlType[]
   /** Whether the missed values of a field are counted by its name, however many other fields have some. */
@@ -68,11 +70,14 @@ export class ValueSchema {
   hasCutSchema = false
   /** The objects of JSON with a field for which no column was left. */
   readonly gaps = new Set<FieldNode>()
+  /** The fields of JSON that were an empty object or array, and had no column. */
+  readonly empties: { readonly parent: FieldNode; readonly field: string }[] = []
   /** The dotted names of the fields with strays: values that went to a sibling column (`json-forms/strays.ts`). */
   readonly moved = new Set<string>()
   readonly candidates = new CandidateTypes()
   /** Whether a field keeps one column while its type widens. */
   readonly widens: boolean
+  readonly mayRollBack: boolean
   /** Set once it is certain that a new struct will become text, so that the file is encoded again. */
   losesStructs = false
   #isCrowded = false
@@ -95,6 +100,7 @@ export class ValueSchema {
     const { columnsMax, isFixed = false, maps = [], widens = false, declaredMax = widens ? declaredColumnsMax : 0, isWatched } = limits
     this.missed = new MissedFields(isWatched)
     this.widens = widens
+    this.mayRollBack = limits.mayRollBack === true
     this.#columnsMax = columnsMax
     this.#declaredMax = Math.max(columnsMax, declaredMax)
     this.#isFixed = isFixed
@@ -296,7 +302,7 @@ export class ValueSchema {
       if (wider !== null) this.#want(node, wider)
       return
     }
-    if (!node.isNew && before === 'long' && type === 'double') node.hasFraction = true
+    if (!node.isNew && !this.#isFixed && before === 'long' && type === 'double') node.hasFraction = true
     if (this.#isFixed || !node.isNew || node.isStated || before === 'string' || before === 'other' || type === before) return
     node.wanted = (before === 'long' && type === 'double') || (before === 'double' && type === 'long') ? 'double' : 'string'
   }

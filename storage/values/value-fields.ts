@@ -45,6 +45,11 @@ export function isInSchemaStruct(path: ColumnPath): boolean {
   return path.length === 2 && path[0] === schemaColumn && (path[1] === 'id' || path[1] === 'name')
 }
 
+/** Whether some of these columns have fields of values. */
+export function hasValueColumns(columns: readonly ValueField[]): boolean {
+  return columns.some(({ name }) => name !== keyColumn && name !== schemaColumn)
+}
+
 /**
  * Returns the *owner* of a column: the one field whose values it holds. Null if that is not determined, since a `_` in a column name can
  * stand for several characters.

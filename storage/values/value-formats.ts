@@ -31,6 +31,8 @@ export interface RecordFormats {
   readonly subject?: string
   /** The Protobuf message of such values. Default: the first of the schema. */
   readonly message?: string
+  /** Set if no message may change the columns, once the table has some. */
+  readonly hasFixedColumns?: boolean
   /** Set while the journal is below `columnsLevel`. Nothing may then be stored that the previous release would misread. */
   readonly mayRollBack?: boolean
 }

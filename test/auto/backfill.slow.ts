@@ -19,6 +19,8 @@ import { Scene, auto } from './scene.ts'
 
 const minute = 60_000
 const field = (name: string, type: unknown, more = {}) => ({ name, type, ...more })
+/** As for a large or split table, whose swap comes after the flush that needs it. */
+const flushesDoNotWait = (scene: Scene) => mock.method(scene.topic, 'swapFor', async () => {})
 
 for (const sharesFiles of [true, false]) {
   test(`${sharesFiles ? 'a' : 'a partitioned'} table gets columns for its history, and loses them on the way back to bytes`, () =>
@@ -133,6 +135,7 @@ test('more files than the budget stay as they are until it is raised', () =>
 
 test('a swap wins against flushes that are faster than it, and these rows get their columns afterwards', () =>
   Scene.run({ values: auto }, async scene => {
+    flushesDoNotWait(scene)
     scene.gate = (operation, key) => (operation === 'head' && key.includes('/data/') ? scene.env.clock.sleep(150) : undefined)
     await scene.flush('{"n":1}')
     for (let i = 0; i < 100; i++) {
@@ -152,6 +155,7 @@ test('a swap wins against flushes that are faster than it, and these rows get th
 
 test('the next leader goes on with the files that are staged', () =>
   Scene.run({ values: auto }, async scene => {
+    flushesDoNotWait(scene)
     for (let i = 0; i < 270; i++) await scene.flush(`{"n":${i}}`)
     const backfill = mock.method(scene.parquet, 'backfill')
     scene.gate = () => {
@@ -183,6 +187,7 @@ test('a staged file that a VACUUM has deleted is staged again', () =>
 
 test('staged files that were found before a VACUUM are looked for again', () =>
   Scene.run({ values: auto }, async scene => {
+    flushesDoNotWait(scene)
     await scene.flush('{"n":1}')
     // As for a large table, whose successors are not in memory any more.
     mock.method(scene.topic.committedFiles, 'settle', async () => {})
@@ -206,6 +211,7 @@ test('staged files that were found before a VACUUM are looked for again', () =>
 
 test('a swap that another writer has overwritten is made again', () =>
   Scene.run({ values: auto }, async scene => {
+    flushesDoNotWait(scene)
     await scene.flush('{"n":1}')
     await scene.flush('{"n":0.5}')
     const { version } = scene.snapshot

@@ -19,7 +19,7 @@ test('the keys of a map that get their columns later have them in all rows', () 
   Scene.run(narrow, async scene => {
     await scene.flush(...once(['user']))
     await scene.flush(...once(keys))
-    assert.deepEqual([Object.keys(scene.types), isComplete(scene)], [['p.user'], true])
+    assert.deepEqual([Object.keys(scene.types), isComplete(scene)], [['p.user'], false])
     assert.match(columnFlawsOf(scene.topic.table).join(), /keys of a map have no column/)
     await scene.flush(...once(['key3']))
     assert.equal((await scene.column('p.key3'))!.filter(value => value === 'x').length, 2)

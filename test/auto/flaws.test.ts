@@ -1,8 +1,8 @@
-/** Bayou shows at each version what the columns of a table lack, and `bayou.column.flaws` has it as of the last change of columns. */
+/** Bayou shows at each version what the columns of a table lack, and `bayou.column.flaws` has each flaw from its first row on. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Metadata } from '../../storage/delta/actions.ts'
-import { columnFlawsOf, withColumnFlaws } from '../../storage/delta/column-flaws.ts'
+import { columnFlawsOf, lacksFields, withColumnFlaws } from '../../storage/delta/column-flaws.ts'
 import { columnFlawsProperty, flawsIn } from '../../storage/delta/flaws.ts'
 import { readCommit } from '../../storage/delta/load.ts'
 import { typingOf } from '../../storage/delta/typing.ts'
@@ -13,13 +13,14 @@ import { Scene, auto } from './scene.ts'
 const flawsOf = (scene: Scene) => flawsIn(scene.snapshot.metadata, columnFlawsProperty).join('\n')
 const shownBy = (scene: Scene) => columnFlawsOf(scene.topic.table).join('\n')
 
-test('the flush that reaches the limit says so, leaves the property alone, and a higher limit ends the flaw', () =>
+test('the flush that reaches the limit says so in the property, once, and a higher limit ends the flaw', () =>
   Scene.run({ values: { ...auto, columnsMax: 2 } }, async scene => {
     await scene.flush('{"a":1,"b":2}', null, '')
     assert.equal(flawsOf(scene), '')
     const { version } = scene.snapshot
     await scene.flush('{"a":1,"ada-example":2}')
     assert.match(shownBy(scene), /^some fields have no column, because the table has reached bayou\.value\.columns\.max[^\n]*$/)
+    assert.deepEqual([flawsOf(scene), lacksFields(scene.topic.table)], [shownBy(scene), true])
     assert.doesNotMatch(JSON.stringify(await readCommit(scene.store, location, version + 1)), /example/)
     await scene.flush('{"a":1,"c":2}')
     await scene.env.clock.sleep(600_000)
@@ -38,10 +39,11 @@ test('a history that is not typed is a flaw until it is', () =>
     assert.equal(flawsOf(scene), '')
   }))
 
-test('messages that cannot be read are a flaw until the format is bytes', () =>
+test('messages that cannot be read are shown until the format is bytes, and raise no alert', () =>
   Scene.run({ values: auto }, async scene => {
     await scene.flush('{"a":1}', 'a=1')
     assert.match(shownBy(scene), /^some messages have NULL in all columns.*bayou\.value\.format=bytes/)
+    assert.equal(lacksFields(scene.topic.table), false)
     await scene.configure({})
     assert.equal(shownBy(scene), '')
   }))
@@ -59,18 +61,20 @@ test('a message without fields brings no metaData action, which would fail the a
   }))
 
 for (const values of [auto, { format: 'json' }] as const)
-  test(`with ${values.format}, no flaw brings a metaData action when its message arrives or leaves`, () =>
+  test(`with ${values.format}, the property has each flaw from its first message on, and further ones bring no metaData action`, () =>
     Scene.run({ values: { ...values, columnsMax: 2 } }, async scene => {
       await scene.flush('{"a":1,"x":0.5}', '{"a":2,"x":0.5}')
-      const { metadata } = scene.snapshot
       const unknown = values === auto ? [Buffer.from([0, 0, 0, 0, 77, 2])] : []
       for (const message of ['{"b":1}', '{"":1}', '{"a":[true]}', '{"x":1e400}', ...unknown]) {
         await scene.flush(message)
         assert.notEqual(shownBy(scene), '', String(message))
+        assert.equal(flawsOf(scene), shownBy(scene), String(message))
+        const { metadata } = scene.snapshot
+        await scene.flush(message)
+        assert.equal(scene.snapshot.metadata, metadata, String(message))
         await scene.broker.engine.deleteRecords(scene.id, 0, scene.sent.length)
         await scene.env.clock.sleep(600_000)
-        assert.equal(shownBy(scene), '', String(message))
-        assert.equal(scene.snapshot.metadata, metadata, String(message))
+        assert.deepEqual([shownBy(scene), flawsOf(scene)], ['', ''], String(message))
       }
       scene.sent.length = 0
       await scene.flush('{"a":3}')

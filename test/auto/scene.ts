@@ -51,6 +51,7 @@ export class Scene {
   gate: Gate = () => undefined
   sharesFiles = true
   merges = false
+  deletedFileRetentionMs = engineOptions.maintenance.deletedFileRetentionMs
 
   /** Runs a story with the topic `orders`, and checks the table afterwards. */
   static run(settings: Settings, story: (scene: Scene) => Promise<void>, prepare: (scene: Scene) => void = () => {}): Promise<void> {
@@ -70,7 +71,11 @@ export class Scene {
 
   async start(): Promise<void> {
     this.broker = await TestBroker.start(this.env, this.store, {
-      options: { cacheBytes: 0, sharesFiles: this.sharesFiles, maintenance: { ...engineOptions.maintenance, mergesFiles: this.merges } },
+      options: {
+        cacheBytes: 0,
+        sharesFiles: this.sharesFiles,
+        maintenance: { ...engineOptions.maintenance, mergesFiles: this.merges, deletedFileRetentionMs: this.deletedFileRetentionMs },
+      },
       parquet: this.parquet,
       pollIntervalMs: 1000,
       gate: (operation, key) => this.gate(operation, key),
@@ -149,7 +154,9 @@ export class Scene {
     const { batches } = await this.parquet.decode({ file: await this.files(), fromOffset: 0, maxBytes: 1e8, ...partition })
     const got = batches.flatMap(batch => recordsOf(batch)).map(({ value }) => (value === null ? null : Buffer.from(value)))
     assert.deepEqual(got, this.sent)
-    await assertVersions(this.store, this.snapshot.version)
+    // With a short retention, earlier versions have lost their files.
+    if (this.deletedFileRetentionMs === engineOptions.maintenance.deletedFileRetentionMs)
+      await assertVersions(this.store, this.snapshot.version)
   }
 }
 

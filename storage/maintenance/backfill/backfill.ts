@@ -31,15 +31,16 @@ import {
   withTyping,
 } from '../../delta/typing.ts'
 import type { PendingSwap, Typing } from '../../delta/typing.ts'
-import { typingProgress } from '../../delta/typing-progress.ts'
+import { tooNarrow, typingProgress } from '../../delta/typing-progress.ts'
 import { declaredFieldsOf, valueFieldsOf } from '../../delta/value-columns.ts'
 import { DamagedFileError } from '../../parquet/errors.ts'
 import { FileGoneError } from '../../partition/fetch-ahead.ts'
 import { Serial } from '../../tasks/serial.ts'
 import { STEP_ITEMS } from '../../tasks/time-slices.ts'
 import type { ColumnPlan } from '../../values/auto/column-plan.ts'
-import { expectedGaps, formatHash, isGap, shortHash } from '../../values/auto/marks.ts'
+import { expectedGaps, fixedMark, formatHash, isGap, notFixed, shortHash } from '../../values/auto/marks.ts'
 import type { CandidateType } from '../../values/auto/candidate-types.ts'
+import type { ValueField } from '../../values/value-fields.ts'
 import { isAuto } from '../../values/value-formats.ts'
 import type { MaintainedShard, MaintenanceDependencies } from '../job.ts'
 import { forADay, tell } from '../notices.ts'
@@ -49,6 +50,7 @@ import type { RewriteStep, Staged } from '../rewriter/step.ts'
 import { discard } from '../rewriter/successors.ts'
 import { failureOf, obstacleOf } from '../rewriter/unfit-files.ts'
 import { filesToRecount } from './recount.ts'
+import { ReplacedCopies, postponed } from './replaced-copies.ts'
 import { backfillFile } from './backfilled-files.ts'
 import { formerAfter, winningTypesIn } from './type-choice.ts'
 import { Swap } from './swap.ts'
@@ -58,6 +60,8 @@ import { TypingPlans } from './typing-plans.ts'
 const ADVANCE_MAX = { bytes: 32 * 1024 * 1024, files: 256 } as const
 /** A reader waits for the backfill if no more than this many bytes are left. */
 const READER_BYTES_MAX = 16 * 1024 * 1024
+/** A flush waits for the swap that its rows need if the table has no more than this many bytes. */
+const FLUSH_BYTES_MAX = 64 * 1024 * 1024
 /** Times that a swap stages the files of later flushes before it asks flushes to write no typed columns. */
 const CATCH_UPS_MAX = 2
 /** Times that all files are staged for a swap. Each pass can find values that need a wider type. */
@@ -73,7 +77,7 @@ export interface AdvanceResult {
 }
 
 export class Backfill {
-  /** Bytes of the files that still need a backfill, as of the last start or end of an `advance`. */
+  /** Bytes of the files that still need a backfill, as of the last start or end of an `advance`. 0 while it is postponed. */
   bytesLeft = 0
   /**
    * `more`: `advance` can continue at once. `later`: it waits for something else, such as the registry. Undefined before the first call.
@@ -83,6 +87,9 @@ export class Backfill {
   readonly #deps: MaintenanceDependencies
   readonly #plans: TypingPlans
   readonly #serial = new Serial()
+  readonly #replaced: ReplacedCopies
+  /** The wishes of the files of a flush that waits. They count like the marks of the table's files. */
+  #wishes: readonly string[] = []
   #swap: Swap | null = null
   #catchUps = 0
   #done = { files: 0, bytes: 0 }
@@ -93,6 +100,7 @@ export class Backfill {
     this.#shard = shard
     this.#deps = deps
     this.#plans = new TypingPlans(shard, deps)
+    this.#replaced = new ReplacedCopies(shard, deps)
   }
 
   get #snapshot(): SnapshotView {
@@ -101,6 +109,10 @@ export class Backfill {
 
   get #typing(): Typing | null {
     return typingOf(this.#snapshot.metadata)
+  }
+
+  get #isFixed(): boolean {
+    return this.#shard.config.values?.hasFixedColumns === true
   }
 
   /** Whether something may have changed although the topic has not been flushed. */
@@ -136,6 +148,23 @@ export class Backfill {
       await asStep(() => this.#serial.run(() => this.#advance(READER_BYTES_MAX)))
   }
 
+  /**
+   * Widens the columns that these marks of uncommitted files wish for, if the table is small, so that none of its versions lacks their
+   * values. Otherwise as `advanceForReader`.
+   */
+  async advanceForFlush(marks: readonly string[], asStep: (advance: () => Promise<unknown>) => Promise<unknown>): Promise<void> {
+    const isNeeded = (): boolean =>
+      !this.#isFixed && this.#typing?.problem === undefined && tooNarrow(valueFieldsOf(this.#snapshot.metadata), marks).length > 0
+    if (this.#wishes.length > 0 || this.#snapshot.bytes > FLUSH_BYTES_MAX || !isNeeded()) return
+    this.#wishes = marks
+    try {
+      do await asStep(() => this.#serial.run(() => this.#advance(FLUSH_BYTES_MAX)))
+      while (this.state === 'more' && this.#snapshot.bytes <= FLUSH_BYTES_MAX && isNeeded() && !this.#shard.scope.isClosed)
+    } finally {
+      this.#wishes = []
+    }
+  }
+
   /** `leftBytesMax`: if more work than this is left, the call only plans. */
   async #advance(leftBytesMax: number): Promise<AdvanceResult | null> {
     this.state = 'later'
@@ -165,10 +194,13 @@ export class Backfill {
     if (scope.isClosed || table.suspended !== null) return 'later'
     await this.#yieldIfLarge()
     const before = this.#typing
-    const [columns, seen] = [valueFieldsOf(this.#snapshot.metadata), [...this.#snapshot.allFiles()]]
+    // The files of a waiting flush know more about the columns, such as that their times are local.
+    const columns = this.#wishes.length > 0 ? this.#shard.encoding.columns.all : valueFieldsOf(this.#snapshot.metadata)
+    const seen = [...this.#snapshot.allFiles()]
     const winners = this.#winningTypesIn(seen, before)
-    const plan = await this.#plans.plan(columns, marksIn(seen), before?.expected ?? {}, winners)
-    if (plan === null) return 'later'
+    const wanted = await this.#plans.plan(columns, marksIn(seen).union(new Set(this.#wishes)), before?.expected ?? {}, winners)
+    if (wanted === null) return 'later'
+    const plan = this.#isFixed ? withoutChanges(wanted, columns) : wanted
     const isOutdated = (): boolean => !isSameTyping(before, this.#typing) || this.#shard.config.values !== config.values
     await this.#yieldIfLarge()
     if (isOutdated()) return 'more'
@@ -179,7 +211,9 @@ export class Backfill {
     const all = [...this.#snapshot.allFiles()]
     const files = all.filter(typing.swap === undefined ? file => file.range.kind !== 'none' && isStale(file) : isTyped)
     const bytes = sumOf(files)
-    const problem = this.#problemWith(files)
+    // A change of the format or of a schema is deliberate, and need not wait.
+    const isPostponed = bytes > 0 && wasTyped(typing) && !this.#replaced.hasRoomFor(bytes)
+    const problem = this.#problemWith(files) ?? (isPostponed ? postponed : undefined)
     const isDone = typing.swap === undefined && files.length === 0
     typing = { ...typing, problem, wasTyped: wasTyped(typing) || isDone }
     // A table that was complete stays so if only files that other programs have added since need a backfill. Marking it incomplete takes a
@@ -193,6 +227,7 @@ export class Backfill {
     if (isDone && leftBytesMax === Infinity) return await this.#recount(all, typing)
     const work = files.filter(file => this.#failureOf(file) === undefined)
     if (bytes > this.#budget || (typing.swap === undefined ? work.length === 0 : work.length < files.length)) return 'done'
+    if (isPostponed) return 'later'
     if (bytes > leftBytesMax) return 'more'
     this.#measure()
     if (this.#awaitsRepair) return 'later'
@@ -238,6 +273,7 @@ export class Backfill {
   }
 
   #winningTypesIn(files: readonly TableFile[], typing: Typing | null): readonly CandidateType[] {
+    if (this.#isFixed) return []
     if (typing?.swap !== undefined) return typing.swap.heirs ?? []
     // Candidate types already have their own columns. A swap that exceeds the budget cannot begin, and would only hold up other work.
     if (sumOf(files) > this.#budget) return []
@@ -250,10 +286,12 @@ export class Backfill {
     const format = formatHash(this.#shard.config.values)
     const kept = before?.format === format ? before : null
     const files = [...this.#snapshot.allFiles()]
+    const marks = marksIn(files)
     const unchecked = sumOf(files.filter(isUnchecked))
     const wanted = {
       ...plan.expected,
-      ...expectedGaps(marksIn(files), valueFieldsOf(this.#snapshot.metadata)),
+      ...expectedGaps(marks, valueFieldsOf(this.#snapshot.metadata)),
+      ...(!this.#isFixed && marks.has(fixedMark) && notFixed),
       // Unchecked files may have values without a column although their marks name none. They may also lack nothing, so they count only
       // within the budget and never stop the backfill.
       ...(unchecked > 0 && unchecked <= this.#budget && allChecked),
@@ -305,7 +343,7 @@ export class Backfill {
     const files = stale.filter(file => this.#isReady(file)).sort((a, b) => newestRecordMs(b) - newestRecordMs(a))
     try {
       await this.#forSome(files, async file => {
-        const successors = await backfillFile(shard, file, columns, this.#deps, hasChangeDataFeed(this.#snapshot.metadata))
+        const successors = await backfillFile(shard, file, columns, this.#deps, { hasFeed: hasChangeDataFeed(this.#snapshot.metadata) })
         if (successors === null) return
         // Other shards or the registry may know of newer schemas than the plan did. The next plan has them.
         if (successors.adds.some(add => marksOfAdd(add, add.path) === file.marks)) await discard(shard, [successors], this.#deps)
@@ -449,7 +487,9 @@ export class Backfill {
   /** Commits rewritten files together with the `Typing` property. Returns false if another writer came first. */
   async #commitFiles(staged: readonly Staged[], change: RewriteStep['metadata'], to: Typing): Promise<boolean> {
     const metadata = { ...change, operationParameters: { predicate: '[]', retype: 'true' }, typing: { from: this.#typing, to } }
-    return (await rewrite(this.#shard, { staged, metadata }, this.#deps)).isDone
+    const { isDone } = await rewrite(this.#shard, { staged, metadata }, this.#deps)
+    if (isDone && wasTyped(to)) this.#replaced.add(sumOf(staged.flatMap(({ files }) => files)))
+    return isDone
   }
 
   /** Sets the `Typing` property and the table's flaws, if that is worth a commit. Returns false if another writer came first. */
@@ -463,7 +503,18 @@ export class Backfill {
 
   #measure(): void {
     const { metadata } = this.#snapshot
-    this.bytesLeft = typingProgress({ metadata, files: [...this.#snapshot.allFiles()] }, this.#shard.config.values)?.bytes ?? 0
+    const progress = typingProgress({ metadata, files: [...this.#snapshot.allFiles()] }, this.#shard.config.values)
+    this.bytesLeft = progress === null || progress.problem === postponed ? 0 : progress.bytes
+  }
+}
+
+/** The plan for fixed columns. A newer schema changes no older row, but a row whose schema was unknown gets its values. */
+function withoutChanges({ expected }: ColumnPlan, columns: readonly ValueField[]): ColumnPlan {
+  return {
+    expected: Object.fromEntries(Object.entries(expected).filter(([, value]) => value === 'known')),
+    columns,
+    dropped: [],
+    changed: [],
   }
 }
 

@@ -14,17 +14,19 @@ import type { Staged } from '../rewriter/step.ts'
 const onlyBytes: ValuesConfig = { format: 'bytes', columnsMax: 0 }
 
 /**
- * Writes the files that are to replace `file`, without committing them. Returns null if the file has left the table. Throws StoreError,
- * FileGoneError, the errors of a file that cannot be rewritten, or an Error if the new files have the wrong rows.
+ * Writes the files that are to replace `file`, without committing them. With `isRebuilt`, even fixed columns are chosen anew. Returns null
+ * if the file has left the table. Throws StoreError, FileGoneError, the errors of a file that cannot be rewritten, or an Error if the new
+ * files have the wrong rows.
  */
 export async function backfillFile(
   shard: MaintainedShard,
   file: TableFile,
   columns: GrowingColumns,
   deps: MaintenanceDependencies,
-  hasFeed = false,
+  { hasFeed = false, isRebuilt = false } = {},
 ): Promise<Staged | null> {
-  const rows = { kind: 'backfilled', config: shard.config.values ?? onlyBytes, columns, encoding: shard.encoding } as const
+  const config = { ...(shard.config.values ?? onlyBytes), ...(isRebuilt && { hasFixedColumns: false }) }
+  const rows = { kind: 'backfilled', config, columns, encoding: shard.encoding } as const
   const staged = await stage(shard, { files: [file], rows }, deps, hasFeed)
   if ((staged?.rederivedRows ?? 0) > 0) warnOfUpdates(shard, file, staged!.rederivedRows!, deps)
   return staged

@@ -102,7 +102,7 @@ export class Swap {
 
   /** Writes the successors of a file, unless it has left the table. Throws the errors of `backfillFile`, such as StoreError. */
   async stage(file: TableFile): Promise<void> {
-    const successors = await backfillFile(this.#shard, file, this.columns, this.#deps)
+    const successors = await backfillFile(this.#shard, file, this.columns, this.#deps, { isRebuilt: this.target.dropped === null })
     if (successors === null) return
     const { held, filled = [] } = successors
     const adds = successors.adds.map(add => ({ ...add, dataChange: false }))

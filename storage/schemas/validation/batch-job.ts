@@ -1,5 +1,6 @@
-/** The messages to and from the thread that checks the values of a batch against their schemas, for `bayou.value.validate`. */
+/** The messages to and from the thread that checks the values of a batch against their schemas or columns, for `bayou.value.validate`. */
 import type { SchemaRef } from '../../values/schema/schema-ids.ts'
+import type { TypedValues, ValueOptions } from '../../values/value-encoder.ts'
 import type { SchemaSource } from '../schema-lookup.ts'
 
 export interface BatchCheck {
@@ -26,4 +27,16 @@ export interface BatchFindings {
   readonly unknown: readonly SchemaRef[]
   /** Accepted schemas that the thread does not have. Their values were not checked. */
   readonly lacking: readonly SchemaRef[]
+}
+
+export interface ColumnCheck {
+  readonly batch: Uint8Array
+  readonly depth: 'columns'
+  readonly options: ValueOptions
+}
+
+export interface ColumnFindings {
+  readonly invalid: InvalidRecord | null
+  /** Names the schemas that the options lack. */
+  readonly values: TypedValues
 }

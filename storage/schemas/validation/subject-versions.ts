@@ -13,7 +13,7 @@ const LIMITS = { count: 1000, length: 8 * 1024 * 1024 }
 export interface VersionsDependencies {
   readonly lookup: SchemaLookup
   readonly patience: PatientLookup
-  readonly clock: Pick<Clock, 'monotonic' | 'schedule'>
+  readonly clock: Pick<Clock, 'monotonic' | 'schedule' | 'sleep'>
 }
 
 /** The methods that return a promise reject with a RegistryUnavailableError after `waitMs` at the latest. */

@@ -1,10 +1,12 @@
 /** Decides whether a topic with `bayou.value.validate` takes a batch. The records are read in a thread, and the registry is asked here. */
+import { withTimeout } from '../../tasks/timeout.ts'
 import { JobFailedError, JobThread } from '../../threads/job-thread.ts'
 import type { SchemaRef } from '../../values/schema/schema-ids.ts'
+import type { ValueOptions } from '../../values/value-encoder.ts'
 import { RegistryUnavailableError } from '../patient-lookup.ts'
 import { SchemaCache } from '../schema-cache.ts'
 import type { ResolvedSchema } from '../schema-lookup.ts'
-import type { BatchCheck, BatchFindings, InvalidRecord } from './batch-job.ts'
+import type { BatchCheck, BatchFindings, ColumnCheck, ColumnFindings, InvalidRecord } from './batch-job.ts'
 import { SubjectVersions } from './subject-versions.ts'
 import type { VersionsDependencies } from './subject-versions.ts'
 
@@ -24,6 +26,9 @@ export type Verdict =
   /** The batch may be valid, and can be sent again. */
   | { readonly kind: 'unavailable'; readonly reason: string }
 
+/** Calls `attempt` with the table's columns until it has the schemas that it needs. Returns null for a table without columns. */
+export type ColumnTrial = (attempt: (options: ValueOptions) => Promise<ColumnFindings>) => Promise<ColumnFindings | null>
+
 const HEAP_MIB_MAX = 512
 const SUBJECTS_MAX = 10_000
 /**
@@ -40,6 +45,7 @@ export class ValueValidation {
    * not wait.
    */
   readonly #jsonThread: JobThread<BatchCheck, BatchFindings>
+  readonly #columnThread: JobThread<ColumnCheck, ColumnFindings>
   readonly #subjects = new SchemaCache<string, SubjectVersions>({ count: SUBJECTS_MAX, length: Infinity })
 
   /** A thread starts with its first batch. */
@@ -47,6 +53,7 @@ export class ValueValidation {
     this.#deps = deps
     const program = new URL('./validation-worker.ts', import.meta.url)
     this.#thread = new JobThread(program, deps.clock, { heapMiBMax: HEAP_MIB_MAX })
+    this.#columnThread = new JobThread(program, deps.clock, { heapMiBMax: HEAP_MIB_MAX })
     this.#jsonThread = new JobThread(program, deps.clock, { heapMiBMax: HEAP_MIB_MAX })
   }
 
@@ -62,16 +69,31 @@ export class ValueValidation {
         records,
       }
     } catch (error) {
-      const { message, cause } = error as Error
-      if (error instanceof RegistryUnavailableError) return { kind: 'unavailable', reason: message }
-      const isOutOfMemory = (cause as { code?: string } | undefined)?.code === 'ERR_WORKER_OUT_OF_MEMORY'
-      const reason = `the batch cannot be validated: ${isOutOfMemory ? `it needs more than ${HEAP_MIB_MAX} MiB` : message}`
-      return isOutOfMemory || error instanceof JobFailedError ? { kind: 'invalid', reason, records: [] } : { kind: 'unavailable', reason }
+      return verdictOn(error)
+    }
+  }
+
+  /** As `check`, against the columns of the table. */
+  async checkColumns(batch: Uint8Array, trial: ColumnTrial, untilMs: number): Promise<Verdict> {
+    const { clock } = this.#deps
+    const attempt = (options: ValueOptions): Promise<ColumnFindings> => {
+      const copy = new Uint8Array(batch)
+      return this.#columnThread.run({ batch: copy, depth: 'columns', options }, [copy.buffer])
+    }
+    try {
+      const findings = await withTimeout(clock, Math.max(0, untilMs - clock.monotonic()), trial(attempt))
+      if (findings === undefined) return { kind: 'unavailable', reason: 'the batch could not be validated in time' }
+      if (findings?.values.asBytes.registry !== undefined) return { kind: 'unavailable', reason: 'the schema registry does not answer' }
+      const invalid = findings?.invalid ?? null
+      if (invalid === null) return { kind: 'valid' }
+      return { kind: 'invalid', reason: `Record ${invalid.index} does not fit the table: ${invalid.problem}`, records: [invalid] }
+    } catch (error) {
+      return verdictOn(error)
     }
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#thread.close(), this.#jsonThread.close()])
+    await Promise.all([this.#thread.close(), this.#jsonThread.close(), this.#columnThread.close()])
   }
 
   #versionsOf(subject: string): SubjectVersions {
@@ -128,6 +150,14 @@ export class ValueValidation {
       for (const ref of findings.lacking) sources.set(ref, known.get(ref) ?? latest!)
     }
   }
+}
+
+function verdictOn(error: unknown): Verdict {
+  const { message, cause } = error as Error
+  if (error instanceof RegistryUnavailableError) return { kind: 'unavailable', reason: message }
+  const isOutOfMemory = (cause as { code?: string } | undefined)?.code === 'ERR_WORKER_OUT_OF_MEMORY'
+  const reason = `the batch cannot be validated: ${isOutOfMemory ? `it needs more than ${HEAP_MIB_MAX} MiB` : message}`
+  return isOutOfMemory || error instanceof JobFailedError ? { kind: 'invalid', reason, records: [] } : { kind: 'unavailable', reason }
 }
 
 function refOf(schema: ResolvedSchema | null): SchemaRef | null {

@@ -7,7 +7,8 @@ import { braceOpen, skipPrelude } from '../json/json-syntax.ts'
 import { LayoutReader } from '../layout/layout-reader.ts'
 import type { Layout } from '../layout/layout.ts'
 import type { LeafType } from '../leaf-column.ts'
-import type { ValueSchema } from '../schema-growth.ts'
+import { ValueSchema } from '../schema-growth.ts'
+import type { ValueField } from '../schema-growth.ts'
 import { SchemaDispatch, wantedOf } from '../schema/schema-dispatch.ts'
 import type { Decoder } from '../schema/schema-dispatch.ts'
 import { areLongs, isGrpcFrame } from '../schema/false-ids.ts'
@@ -25,6 +26,7 @@ import { jsonMark, subjectKey, unknownKey, unknownMax } from './marks.ts'
 import type { RecordPart } from './marks.ts'
 import type { Move } from './moves.ts'
 import { addColumns, readingOf, withDeclaredTypes } from './readings.ts'
+import type { Reading } from './readings.ts'
 import { addSchemaColumn, schemaNote } from './schema-column.ts'
 import type { SchemaNote } from './schema-column.ts'
 
@@ -33,9 +35,14 @@ const firstBytes = Uint8Array.from({ length: 256 }, (_, byte) => Number('\0\x01{
 /** Numbers of 64 bits look like values with many schema ids. Once a file has this many unknown ids, those of further numbers are ignored. */
 const longIdsMax = 256
 
+interface AutoOptions extends SchemaOptions {
+  readonly table: readonly ValueField[]
+  readonly columnsMax: number
+}
+
 export class AutoReader {
   readonly #part: RecordPart
-  readonly #options: SchemaOptions
+  readonly #options: AutoOptions
   readonly #schema: ValueSchema
   readonly #columns: TypedColumns
   readonly #parent: () => FieldNode | null
@@ -52,7 +59,7 @@ export class AutoReader {
   /** The unknown id of the last number of 64 bits. A run of such numbers counts as one record. */
   #longId = -1
 
-  constructor(part: RecordPart, options: SchemaOptions, schema: ValueSchema, columns: TypedColumns) {
+  constructor(part: RecordPart, options: AutoOptions, schema: ValueSchema, columns: TypedColumns) {
     this.#part = part
     this.#options = options
     this.#schema = schema
@@ -175,7 +182,7 @@ export class AutoReader {
 
   #decoderOf(writer: Layout, ref: SchemaRef): Decoder {
     const schema = this.#schema
-    const { reader, layout, key, hash, moves } = readingOf(this.#part, ref, writer, this.#options.schemas?.newest)
+    const { reader, layout, key, hash, moves } = this.#readingOf(writer, ref)
     this.#marks.add(`${key}=${hash}`)
     const values: LayoutReader = new LayoutReader(layout, schema, this.#columns, () => {
       const parent = this.#parent()
@@ -188,6 +195,17 @@ export class AutoReader {
     })
     if (this.#part === 'key') return (bytes, _start, body, end, row) => values.fill(bytes, body, end, row)
     return this.#noting((bytes, start, body, end, row) => values.read(bytes, start, body, end, row), ref, writer)
+  }
+
+  /** If fixed columns lack a field of the newest schema, a value is read with its own, so that it still fills the columns that it filled. */
+  #readingOf(writer: Layout, ref: SchemaRef): Reading {
+    const { schemas, hasFixedColumns = false, table, columnsMax } = this.#options
+    const reading = readingOf(this.#part, ref, writer, schemas?.newest)
+    if (!hasFixedColumns) return reading
+    const trial = new ValueSchema(table, [], { columnsMax, widens: true })
+    const parent = this.#part === 'key' ? keyParent(trial)() : trial.root
+    if (parent !== null) addColumns(reading.reader, trial, parent)
+    return trial.leaves.some(({ isNew }) => isNew) ? readingOf(this.#part, ref, writer, undefined) : reading
   }
 
   /** Wraps a decoder of values so that it also fills the struct column `valueSchema`, which has the id and name of each value's schema. */

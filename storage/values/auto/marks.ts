@@ -3,9 +3,10 @@
  * files has the marks of all of them. docs/internals/FORMATS.md ("Marks") has the list.
  */
 import { hash } from 'node:crypto'
+import { crc32 } from 'node:zlib'
 import type { LeafType } from '../leaf-column.ts'
 import type { SchemaRef } from '../schema/schema-ids.ts'
-import { typeAt } from '../value-fields.ts'
+import { ownerOf, typeAt } from '../value-fields.ts'
 import type { ColumnPath, ValueField } from '../value-fields.ts'
 import type { RecordFormats } from '../value-formats.ts'
 
@@ -25,13 +26,18 @@ export const uncountedMark = 'uncounted'
 export const thinnedMark = 'thinned'
 /** Some rows are from a typed file of another program, which does not say which values lack a column. */
 export const unmarkedMark = 'unmarked'
+/** Some fields have no column because the topic's columns were fixed. The file is stale if the table expects `notFixed`. */
+export const fixedMark = 'fixed=yes'
+export const notFixed: Readonly<Record<string, string>> = { fixed: 'no' }
 /** The key of the mark `subject=unknown`: some values had no schema id, and the topic's subject had no version. */
 export const subjectKey = 'subject'
 
 /** Maximum number of schemas that a table keeps track of. */
 export const schemasMax = 1000
+/** Maximum number of `emptyMark`s per file, and the number of their buckets. */
+const emptiesMax = 256
 /** Maximum number of marks per file. Further ones are left out. */
-const marksMax = schemasMax + 256
+const marksMax = schemasMax + emptiesMax + 256
 
 export type RecordPart = 'value' | 'key'
 
@@ -101,15 +107,36 @@ export function gapMark(path: ColumnPath, columns: readonly ValueField[]): strin
   return `gap:${pathText(path)}=${typeof type === 'object' ? type.length : 0}`
 }
 
+/**
+ * Returns the mark for a field of the object at `path` that was `[]` or `{}` and had no column. That is a gap too, but only the columns in
+ * the field's bucket count. The name itself may be personal data.
+ */
+export function emptyMark(path: ColumnPath, field: string, columns: readonly ValueField[]): string {
+  return bucketMark(path, bucketOf(field), columns)
+}
+
+function bucketMark(path: ColumnPath, bucket: number, columns: readonly ValueField[]): string {
+  const type = typeAt(columns, path)
+  const inBucket = typeof type === 'object' ? type.filter(column => bucketOf(ownerOf(column) ?? column.name) === bucket) : []
+  return `empty:${pathText(path)}:${bucket}=${inBucket.length}`
+}
+
+function bucketOf(field: string): number {
+  return crc32(field.toLowerCase()) % emptiesMax
+}
+
 /** Whether a mark or its key is that of a gap. */
 export function isGap(mark: string): boolean {
-  return mark.startsWith('gap:')
+  return mark.startsWith('gap:') || mark.startsWith('empty:')
 }
 
 /** Returns the key of each gap among `marks` (marks or their keys), with the value that it should have for these columns. */
 export function expectedGaps(marks: Iterable<string>, columns: readonly ValueField[]): Record<string, string> {
-  const paths = [...marks].filter(isGap).map(mark => parsedPath(partsOf(mark)[0].slice('gap:'.length)))
-  return Object.fromEntries(paths.map(path => partsOf(gapMark(path, columns))))
+  const expected = [...marks].filter(isGap).map(mark => {
+    const [, path, bucket] = partsOf(mark)[0].split(':') as [string, string, string?]
+    return bucket === undefined ? gapMark(parsedPath(path), columns) : bucketMark(parsedPath(path), Number(bucket), columns)
+  })
+  return Object.fromEntries(expected.map(partsOf))
 }
 
 /** Returns the mark which says that the object at `path` has ids as keys. */
@@ -144,7 +171,9 @@ export function partsOf(mark: string): readonly [key: string, value: string] {
 
 export function printMarks(marks: Iterable<string>): string {
   const rankOf = (mark: string): number => (mark.startsWith('u:') ? 3 : /^[vk]:/.test(mark) ? 2 : mark.startsWith('wish:') ? 1 : 0)
-  const sorted = [...new Set(marks)].sort((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1))
+  let empties = 0
+  const kept = [...new Set(marks)].filter(mark => !mark.startsWith('empty:') || ++empties <= emptiesMax)
+  const sorted = kept.sort((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1))
   const unknown = sorted.findIndex(mark => rankOf(mark) === 3)
   return sorted.slice(0, Math.min(marksMax, unknown < 0 ? Infinity : unknown + unknownMax)).join(' ')
 }

@@ -11,7 +11,7 @@ import { LeafColumn } from '../leaf-column.ts'
 import { printsScalar, printsTrace, spellingOf } from './form-parts.ts'
 import type { FormMember, FormPart, PunctuationIds, Spelling } from './form-parts.ts'
 import { MemberOrder } from './member-order.ts'
-import { keySpellings, spellingsOf, usualSpelling } from './scalar-printers.ts'
+import { keySpellings, rareKeySpellings, rareTextSpellings, spellingsOf, usualSpelling } from './scalar-printers.ts'
 import { newScan, shortText } from './scalar-readers.ts'
 import type { Member, Slot } from './slot.ts'
 import type { Slots } from './slots.ts'
@@ -50,6 +50,7 @@ export class FormDraft {
   #trace = new Trace()
   #token = 0
   #objects = 0
+  #prefersRare = false
   /** Counts the changes of notes. A part is made again if there was one within its value. */
   #changes = 0
 
@@ -62,8 +63,10 @@ export class FormDraft {
     const { root } = this.#slots
     this.#trace = trace
     // A later element of a list can undo what an earlier one has taught. The second pass then begins with what the later one needs.
-    for (let pass = 0; pass < 2; pass++) {
+    // If that fails too, the elements may share a rare style, although each has a common one.
+    for (let pass = 0; pass < (this.#slots.mayRollBack ? 2 : 4); pass++) {
       this.#token = 0
+      this.#prefersRare = pass >= 2
       if (!this.#value(root)) return null
       const part = this.#partOf(root)
       if (printsTrace(part, trace)) return part
@@ -153,10 +156,12 @@ export class FormDraft {
     const fits = (spelling: Spelling): boolean => printsScalar(spelling, slot.column!, this.#trace, this.#token)
     if (notes.spellings.length > 0 && notes.spellings.every(fits)) return true
     let kept = notes.spellings.filter(fits)
-    if (kept.length === 0) {
-      const names = slot.item === null ? spellingsOf(slot.column!.type, slot.hint, this.#written()) : keySpellings
-      kept = names.map(name => spellingOf(slot, name)).filter(fits)
-    }
+    const among = (names: readonly string[]): Spelling[] => names.map(name => spellingOf(slot, name)).filter(fits)
+    const { type } = slot.column!
+    const rare = type !== 'string' || this.#slots.mayRollBack ? [] : slot.item === null ? rareTextSpellings : rareKeySpellings
+    if (kept.length === 0 && this.#prefersRare) kept = among(rare)
+    if (kept.length === 0) kept = among(slot.item === null ? spellingsOf(type, slot.hint, this.#written()) : keySpellings)
+    if (kept.length === 0) kept = among(rare)
     if (kept.length === 0) return false
     if (kept[0] !== notes.spellings[0]) this.#changes++
     notes.spellings = kept

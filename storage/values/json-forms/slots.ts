@@ -93,6 +93,10 @@ export class Slots {
     this.#collect(this.root)
   }
 
+  get mayRollBack(): boolean {
+    return this.#schema.mayRollBack
+  }
+
   /** To be called for each document. */
   countRecord(): void {
     if (this.documents !== 'object') this.#schema.candidates.countUse(this.#use)
@@ -123,7 +127,7 @@ export class Slots {
   }
 
   #declare(object: Slot, fields: ReadonlyMap<string, Declaration>): void {
-    for (const field of fields.keys()) object.members.set(field, newMember(field, true))
+    for (const field of fields.keys()) object.members.set(field, newMember(object, field, true))
     for (const [field, declared] of byPriority(fields, this.#schema.leavesLeft)) {
       const member = object.members.get(field)!
       const found = this.#take(this.#schema.column(object.node, field, shapeOf(declared)))
@@ -199,7 +203,7 @@ export class Slots {
   #newSibling(object: Slot, field: string, node: FieldNode): Member | null {
     const slot = this.#take(node) === 'name' ? null : this.#slotOf(node, object.nameOf(field))
     if (slot === null) return null
-    const sibling = { ...newMember(field), slot }
+    const sibling = { ...newMember(object, field), slot }
     object.siblings.set(node.name, sibling)
     this.#hasGrown = true
     return sibling
@@ -273,7 +277,7 @@ export class Slots {
     if (isJsonText) this.#schema.noteSqlType(slot.node, 'JSON')
     if (slot !== null && isNumeric(slot.node.type) && this.#mayPass(slot)) this.#watchNumbers(slot)
     if (slot === null && known === undefined && object.members.size >= strangersMax) return null
-    const member = known ?? newMember(field)
+    const member = known ?? newMember(object, field)
     object.members.set(field, member)
     member.slot = slot
     member.miss = miss

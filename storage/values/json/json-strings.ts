@@ -2,7 +2,7 @@
  * Reads and prints the strings of JSON documents, byte for byte as common encoders write them. Reading returns which of the styles would
  * write the same text again, so that the text need not be kept.
  *
- * Source: RFC 8259; ECMA-262, "JSON.stringify"; the encoders of Python's `json` and of Go's `encoding/json`.
+ * Source: RFC 8259; ECMA-262, "JSON.stringify"; the encoders that `style` names, with their default options.
  */
 import type { LeafColumn } from '../leaf-column.ts'
 import type { CachedView } from '../short-ranges.ts'
@@ -15,12 +15,27 @@ export const style = {
   ascii: 2,
   /** As Go: also `<`, `>`, `&`, U+2028 and U+2029. */
   html: 4,
+  /** As PHP: also everything beyond ASCII, and `/` as `\/`. */
+  php: 8,
+  /** As System.Text.Json: as `ascii`, also the characters of HTML, in upper case. */
+  dotnet: 16,
+  /** As Gson: as `html`, also `'` and `=`. */
+  gson: 32,
+  /** As Jackson when it writes bytes: also the characters beyond U+FFFF, in upper case. */
+  jackson: 64,
 } as const
-const allStyles: number = style.plain | style.ascii | style.html
-export const stringStyles = allStyles
+export type StyleName = keyof typeof style
+export const allStyles: number = Object.values(style).reduce((all, bit) => all | bit, 0)
+/**
+ * The styles that `readString` proves, and the only ones below journal level 8. The others escape common characters, such as `/`. To look
+ * for these would slow down all strings, so their bits only say that the string may have the style.
+ */
+export const provenStyles: number = style.plain | style.ascii | style.html
+const upperCaseStyles = style.dotnet | style.jackson
 
 const quote = 0x22
 const backslash = 0x5c
+const slash = 0x2f
 const letterU = 0x75
 const zero = 0x30
 /** One step of `readString` writes at most this many bytes. */
@@ -55,6 +70,17 @@ const unescaped = new Uint8Array(256)
 for (const [letter, byte] of Object.entries({ '"': 0x22, '\\': 0x5c, b: 8, f: 12, n: 10, r: 13, t: 9 })) {
   shortEscapes[byte] = letter.charCodeAt(0)
   unescaped[letter.charCodeAt(0)] = byte
+}
+
+/** By ASCII character: the styles that write it with four digits. */
+const asciiEscaping = Uint8Array.from({ length: 128 }, (_, byte) => (byte < 0x20 && shortEscapes[byte] === 0 ? allStyles : 0))
+for (const [name, characters] of Object.entries({ ascii: '\x7f', html: '<>&', dotnet: '"<>&\'+`\x7f', gson: "<>&'=" }))
+  for (const byte of Buffer.from(characters)) asciiEscaping[byte]! |= style[name as StyleName]
+
+/** The same for other characters. */
+function wideEscaping(point: number): number {
+  const more = point >= 0x10000 ? style.jackson : (point & ~1) === 0x2028 ? style.html | style.gson : 0
+  return style.ascii | style.php | style.dotnet | more
 }
 
 /** Where the last value that was read ends, or -1 if it is not valid JSON. */
@@ -114,19 +140,21 @@ function readCharacter(bytes: Uint8Array, at: number, end: number, target: Uint8
   if (kind !== 0) next.isPlain = false
   if (kind === invalid) return -1
   if (kind === escapes) return readEscape(bytes, at, end, target, to)
-  character.styles = kind === 0 ? allStyles : kind === markup ? allStyles & ~style.html : allStyles & ~style.ascii
   const length = byte < 0x80 ? 1 : byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4
   let point = byte & (0xff >> (length + 1))
   target[to] = byte
   character.end = to + length
-  if (length === 1) return at + 1
+  if (length === 1) {
+    character.styles = allStyles & ~asciiEscaping[byte]!
+    return at + 1
+  }
   if (byte < 0xc2 || byte > 0xf4 || at + length > end) return -1
   for (let i = 1; i < length; i++) {
     const more = (target[to + i] = bytes[at + i]!)
     if ((more & 0xc0) !== 0x80) return -1
     point = (point << 6) | (more & 63)
   }
-  if ((point & ~1) === 0x2028) character.styles = style.plain
+  character.styles = allStyles & ~wideEscaping(point)
   const isValid = length === 2 || (length === 3 ? point >= 0x800 && point >> 11 !== 0x1b : point >= 0x10000 && point <= 0x10ffff)
   return isValid ? at + length : -1
 }
@@ -134,10 +162,9 @@ function readCharacter(bytes: Uint8Array, at: number, end: number, target: Uint8
 function readEscape(bytes: Uint8Array, at: number, end: number, target: Uint8Array, to: number): number {
   const letter = at + 1 < end ? bytes[at + 1]! : 0
   if (letter !== letterU) {
-    // `\/` is valid, but no style writes it.
-    character.styles = letter === 0x2f ? 0 : allStyles
+    character.styles = letter === slash ? style.php : letter === quote ? allStyles & ~style.dotnet : allStyles
     character.end = to + 1
-    return (target[to] = letter === 0x2f ? letter : unescaped[letter]!) === 0 ? -1 : at + 2
+    return (target[to] = letter === slash ? letter : unescaped[letter]!) === 0 ? -1 : at + 2
   }
   const unit = hex4(bytes, at + 2, end)
   if (unit < 0) return -1
@@ -146,19 +173,15 @@ function readEscape(bytes: Uint8Array, at: number, end: number, target: Uint8Arr
   // A lone surrogate is not a character. The column gets U+FFFD instead.
   const isLone = !isPair && (unit & 0xf800) === 0xd800
   let point = isPair ? 0x10000 + ((unit & 0x3ff) << 10) + (low & 0x3ff) : isLone ? 0xfffd : unit & 0xffff
-  character.styles = isLone || ((isPair ? unit | low : unit) & upperCaseHex) !== 0 ? 0 : stylesEscaping(point)
+  const cases = isPair ? unit | low : unit
+  const inCase =
+    ((cases & upperCaseHex) === 0 ? allStyles : upperCaseStyles) & ((cases & lowerCaseHex) === 0 ? allStyles : ~upperCaseStyles)
+  character.styles = isLone ? 0 : inCase & (point < 0x80 ? asciiEscaping[point]! : wideEscaping(point))
   const length = point < 0x80 ? 1 : point < 0x800 ? 2 : point < 0x10000 ? 3 : 4
   for (let i = length - 1; i > 0; i--, point >>= 6) target[to + i] = 0x80 | (point & 63)
   target[to] = length === 1 ? point : (0xff00 >> length) | point
   character.end = to + length
   return at + (isPair ? 12 : 6)
-}
-
-/** The styles that write a character with four digits. */
-function stylesEscaping(point: number): number {
-  if (point < 0x20) return shortEscapes[point] === 0 ? allStyles : 0
-  if (point < 0x7f) return classes[point] === markup ? style.html : 0
-  return (point & ~1) === 0x2028 ? style.ascii | style.html : style.ascii
 }
 
 /** Returns the position of the quote that ends a string, or -1. */
@@ -184,8 +207,8 @@ function classedIn(word: number): number {
   return (pairClasses[word & 0xffff]! >> 6) | ((pairClasses[word >>> 16]! >> 6) << 2)
 }
 
-/** Set in the result of `hex4` if a digit is in upper case, which no style writes. */
-const upperCaseHex = 0x10000
+/** Set in the result of `hex4` if a digit is a letter in upper or lower case. */
+const [upperCaseHex, lowerCaseHex] = [0x10000, 0x20000]
 
 function hex4(bytes: Uint8Array, at: number, end: number): number {
   if (at + 4 > end) return -1
@@ -198,7 +221,7 @@ function hex4(bytes: Uint8Array, at: number, end: number): number {
     if (digit > 9) {
       digit = (byte | 0x20) - 0x57
       if (digit < 10 || digit > 15) return -1
-      if (byte < 0x60) flags = upperCaseHex
+      flags |= byte < 0x60 ? upperCaseHex : lowerCaseHex
     }
     value = value * 16 + digit
   }
@@ -210,7 +233,7 @@ export function printedBytesMax(length: number): number {
   return length * 6 + 10
 }
 
-/** By style: the classes that it may escape. */
+/** By proven style: the classes that it may escape. */
 const escapedClasses = Uint8Array.from({ length: 8 }, (_, bit) => {
   const more = bit === style.ascii ? nonAscii | deletion : bit === style.html ? nonAscii | markup : 0
   return ends | escapes | invalid | more
@@ -226,6 +249,7 @@ export function printString(
   target: DataView,
   to: number,
 ): number {
+  if (styleBit > provenStyles) return printEach(bytes, start, end, styleBit, target, to)
   const escaped = escapedClasses[styleBit]!
   const wordsEnd = Math.min(end, bytes.length - 7)
   target.setUint8(to++, quote)
@@ -261,13 +285,21 @@ export function printString(
   return to + 1
 }
 
+/** As `printString`, for a style that escapes bytes without a class. */
+function printEach(bytes: Uint8Array, start: number, end: number, styleBit: number, target: DataView, to: number): number {
+  target.setUint8(to++, quote)
+  for (let at = start; at < end; to = character.end) at = printCharacter(bytes, at, end, styleBit, target, to)
+  target.setUint8(to, quote)
+  return to + 1
+}
+
 /** Prints a character that the style may escape. Returns its end in `bytes`, and sets `character.end`. */
 function printCharacter(bytes: Uint8Array, at: number, end: number, styleBit: number, target: DataView, to: number): number {
   const byte = bytes[at]!
   if (byte < 0x80) {
-    const letter = shortEscapes[byte]!
-    target.setUint16(to, backslash | (letter << 8), true)
-    character.end = letter === 0 ? printUnit(byte, target, to) : to + 2
+    const letter = byte === slash && styleBit === style.php ? slash : shortEscapes[byte]!
+    target.setUint16(to, letter === 0 ? byte : backslash | (letter << 8), true)
+    character.end = (asciiEscaping[byte]! & styleBit) !== 0 ? printUnit(byte, styleBit, target, to) : to + (letter === 0 ? 1 : 2)
     return at + 1
   }
   const wanted = byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4
@@ -275,17 +307,20 @@ function printCharacter(bytes: Uint8Array, at: number, end: number, styleBit: nu
   const length = at + wanted > end ? 1 : wanted
   let code = byte & (0xff >> (length + 1))
   for (let i = 1; i < length; i++) code = (code << 6) | (bytes[at + i]! & 63)
-  if (length === 1 || (styleBit !== style.ascii && (code & ~1) !== 0x2028))
-    for (let i = 0; i < length; i++) target.setUint8(to++, bytes[at + i]!)
-  else if (code < 0x10000) to = printUnit(code, target, to)
-  else to = printUnit(0xdc00 + ((code - 0x10000) & 0x3ff), target, printUnit(0xd800 + ((code - 0x10000) >> 10), target, to))
+  if (length === 1 || (wideEscaping(code) & styleBit) === 0) for (let i = 0; i < length; i++) target.setUint8(to++, bytes[at + i]!)
+  else if (code < 0x10000) to = printUnit(code, styleBit, target, to)
+  else {
+    to = printUnit(0xd800 + ((code - 0x10000) >> 10), styleBit, target, to)
+    to = printUnit(0xdc00 + ((code - 0x10000) & 0x3ff), styleBit, target, to)
+  }
   character.end = to
   return at + length
 }
 
-const hexDigits = Buffer.from('0123456789abcdef')
+const [lowerDigits, upperDigits] = [Buffer.from('0123456789abcdef'), Buffer.from('0123456789ABCDEF')]
 
-function printUnit(unit: number, target: DataView, to: number): number {
+function printUnit(unit: number, styleBit: number, target: DataView, to: number): number {
+  const hexDigits = (styleBit & upperCaseStyles) === 0 ? lowerDigits : upperDigits
   target.setUint16(to, backslash | (letterU << 8), true)
   for (let i = 0; i < 4; i++) target.setUint8(to + 2 + i, hexDigits[(unit >> (12 - i * 4)) & 15]!)
   return to + 6

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { errorName } from '../../../protocol/errors.ts'
 import { CODEC_GZIP, CODEC_ZSTD } from '../../../protocol/records/batch.ts'
 import { downConvert } from '../../../protocol/records/message-set.ts'
+import { httpClient } from '../../../src/http/api/contract/http-client.ts'
 import { startCluster, urlOf } from '../../admin/support.ts'
 import { batchOf, endOffset, freshName, freshProducerId, produce } from '../../api/support.ts'
 import { behindOneAddress } from '../../front/support.ts'
@@ -152,4 +153,35 @@ test('with an external registry; while it is away, known versions pass and other
   assert.equal(await send(null, 1), 'NOT_LEADER_OR_FOLLOWER: -1')
   down.mock.restore()
   assert.deepEqual([await send(framed(id, [2]), 0), await send(null, 1)], ['NONE: 2', 'NONE: 3'])
+})
+
+test('columns takes what fits the table, and names the field that does not', async () => {
+  const topic = await topicWith('columns', userSchema, 'AVRO', { 'bayou.value.format': 'auto' })
+  const json = (...texts: string[]) => texts.map(text => Buffer.from(text))
+  const first = '{"n":1,"items":[{"sku":"a"}]}'
+  assert.deepEqual(await problems(topic, json(first)), {})
+  await httpClient({ url: urlOf(front) }).call('POST /sql', { sql: `SELECT n FROM "${topic.name}"` })
+  assert.deepEqual(await problems(topic, [...json(first, '{}', '{"n":"7", "x":null,"y":[]}'), { value: null }], { codec: CODEC_GZIP }), {})
+  for (const [value, problem] of Object.entries({
+    '{"more":1}': 'the field "more" has no column',
+    '{"items":[{"sku":"b","size":3}]}': 'the field "items.size" has no column',
+    '{"n":1.5}': 'the field "n" does not fit the type of its column',
+    '{"n":"many"}': 'the field "n" does not fit the type of its column',
+    '{"items":7}': 'the field "items" does not fit the type of its column',
+    '{"n":': 'the value is no JSON object, and fits no schema',
+  }))
+    assert.deepEqual(await problems(topic, json(first, value)), { 1: problem })
+  assert.match((await problems(topic, [framed(topic.schemaId, user(1))]))[0]!, /^the field "\w+" has no column$/)
+  assert.equal(await endOffset(client, topic), 5)
+})
+
+test('columns takes the schema that the table has, also when a newer one is registered', async () => {
+  const fields = [{ name: 'a', type: 'long' }]
+  const schemaOf = (all: readonly object[]) => JSON.stringify({ type: 'record', name: 'R', fields: all })
+  const topic = await topicWith('columns', schemaOf(fields), 'AVRO', { 'bayou.value.format': 'auto', 'bayou.value.columns': 'fixed' })
+  assert.deepEqual(await problems(topic, [framed(topic.schemaId, [2])]), {})
+  await httpClient({ url: urlOf(front) }).call('POST /sql', { sql: `SELECT a FROM "${topic.name}"` })
+  const { id } = await rest.register(`${topic.name}-value`, schemaOf([...fields, { name: 'b', type: 'long', default: 0 }]))
+  assert.deepEqual(await problems(topic, [framed(topic.schemaId, [4]), framed(id, [2, 2])]), { 1: 'the field "b" has no column' })
+  assert.deepEqual(await problems(topic, [framed(999, [2])]), { 0: 'the fields of the value cannot be read (unknown-schema)' })
 })

@@ -115,6 +115,7 @@ export function levelsIn(file: Uint8Array): Record<string, number[]> {
 function valueAt({ type, words, bytes, starts, ends }: LeafValues, row: number): unknown {
   if (type === 'string') return Buffer.from(bytes.subarray(starts[row], ends[row])).toString()
   if (type === 'boolean') return words[row] !== 0
+  if (type === 'date') return words[row]
   if (isDecimal(type)) {
     const [low, high] = new BigUint64Array(words.slice(row * 4, row * 4 + 4).buffer)
     return Number(`${BigInt.asIntN(128, (high! << 64n) | low!)}e-${digitsOf(type).scale}`)
