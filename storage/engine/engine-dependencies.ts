@@ -88,6 +88,7 @@ export interface EngineDependencies {
     | 'decode'
     | 'decodeSlices'
     | 'findTimes'
+    | 'filledLeaves'
     | 'findRows'
     | 'listErased'
     | 'findHidden'

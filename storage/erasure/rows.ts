@@ -18,6 +18,8 @@ import { NotMergeableError } from '../parquet/errors.ts'
 import { hasPosition } from '../parquet/positions.ts'
 import type { Positions } from '../parquet/positions.ts'
 import { FileGoneError } from '../partition/fetch-ahead.ts'
+import type { ColumnPath } from '../values/value-fields.ts'
+import { ErasedNames } from './erased-names.ts'
 import { ErasureRefusedError, withoutRecords } from './failures.ts'
 
 /** Limits of one call of `advance`, which makes one commit. The new files are held in memory until then. */
@@ -53,10 +55,12 @@ export class RowRemoval {
   readonly #positions: Positions
   /** Keys of the files in which the current search has found none of the rows. */
   readonly #clean = new Set<string>()
+  readonly #names: ErasedNames
 
   constructor(shard: RemovalShard, positions: Positions) {
     this.#shard = shard
     this.#positions = positions
+    this.#names = new ErasedNames(shard.table, shard.maintenance.deps.parquet)
   }
 
   /**
@@ -65,6 +69,12 @@ export class RowRemoval {
    */
   advance(): Promise<'clean' | 'found' | 'more'> {
     return this.#shard.maintenance.urgentSteps(this.#steps())
+  }
+
+  /** See `ErasedNames.unfilled`. Throws as `advance`. */
+  unfilledColumns(): Promise<ColumnPath[] | null> {
+    const { table, maintenance } = this.#shard
+    return this.#names.unfilled(file => visibleRows(maintenance.deps.store, table.location, file))
   }
 
   async *#steps(): JobSteps<'clean' | 'found' | 'more'> {
@@ -119,6 +129,7 @@ export class RowRemoval {
     const input = await visibleRows(store, table.location, file)
     const { matching, rows } = await parquet.findRows({ file: input, wanted: { positions }, partition: file.partition })
     if (matching === 0 && file.deletionVector === null) return null
+    if (matching > 0) await this.#names.note(file, input)
     return { files: [file], rows: { kind: 'without', positions, matching, rows }, blockPartitions: shardWidth }
   }
 }

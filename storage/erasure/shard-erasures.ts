@@ -5,11 +5,12 @@
 import { erasedAppId } from '../delta/app-ids.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import { stateOf } from '../delta/table-state.ts'
-import type { TableUpkeep } from '../delta/upkeep.ts'
 import type { ReadFlush } from '../flush/read-flushes.ts'
 import type { Handlers } from '../flush/shard-calls.ts'
 import { deleteErasedPublications } from '../iceberg/publications.ts'
 import type { ErasureProgress } from '../journal/erasures.ts'
+import type { Backfill } from '../maintenance/backfill/backfill.ts'
+import type { TableMaintenance } from '../maintenance/table-maintenance.ts'
 import type { MaintenanceDependencies } from '../maintenance/job.ts'
 import { noteEdits } from '../maintenance/jobs/checkpoint.ts'
 import { provingAbsence } from '../objects/absence.ts'
@@ -64,8 +65,8 @@ export interface ErasureCalls extends ErasureFlush {
 export interface ErasedShard extends RemovalShard {
   readonly config: Pick<TopicLogConfig, 'pollIntervalMs'>
   readonly logs: readonly StoredPartitionLog[]
-  readonly maintenance: RemovalShard['maintenance'] & { readonly upkeep: TableUpkeep }
-  readonly backfill: { withoutStaged(task: () => Promise<void>): Promise<void> }
+  readonly maintenance: RemovalShard['maintenance'] & Pick<TableMaintenance, 'upkeep' | 'urgentStep'>
+  readonly backfill: Pick<Backfill, 'withoutStaged' | 'drop'>
   readonly currentMaintainer: CurrentMaintainer | null
   ensureTable(): Promise<void>
   flushForRead(): Promise<ReadFlush>
@@ -77,6 +78,8 @@ interface Known {
   readonly order: ErasureOrder
   readonly removal: RowRemoval
   isRevived?: true
+  /** Set while a swap drops columns that only its rows had. */
+  isDropping?: boolean
 }
 
 /** Most erasures whose order and progress the shard keeps in memory. */
@@ -110,7 +113,7 @@ export class ShardErasures {
         if ((await shard.currentMaintainer?.eraseRows(order)) === true) return 'found'
         if (known.isRevived !== true) await shard.currentMaintainer?.revive(order)
         known.isRevived = true
-        return 'clean'
+        return await this.#dropNames(known)
       }),
       markErased: async () => {
         await shard.ensureTable()
@@ -129,6 +132,17 @@ export class ShardErasures {
         return isSettled === false ? null : await this.#eraseHistory(order, tableVersion, isOld)
       }),
     }
+  }
+
+  async #dropNames(known: Known): Promise<'clean' | 'more'> {
+    const { backfill, maintenance, currentMaintainer } = this.#shard
+    const paths = await known.removal.unfilledColumns()
+    if (paths === null) return 'more'
+    if (!(known.isDropping ||= paths.length > 0)) return 'clean'
+    if (await maintenance.urgentStep(() => backfill.drop(paths))) return 'more'
+    await currentMaintainer?.catchUp()
+    known.isDropping = false
+    return 'clean'
   }
 
   async #erasure(id: Uuid): Promise<Known> {

@@ -140,6 +140,7 @@ export interface MaintenanceDependencies extends RewritingDependencies {
   readonly parquet: Pick<
     ParquetCodec,
     | 'offsetRange'
+    | 'filledLeaves'
     | 'findRows'
     | 'listErased'
     | 'findHidden'

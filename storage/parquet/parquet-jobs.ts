@@ -231,6 +231,13 @@ const jobs = {
     code: () => import('../erasure/find-rows.ts'),
     run: ({ findRows }, request: OneFile & FindRowsOptions, { files }) => findRows(files[0]!, request),
   }),
+  /** Lists the typed columns in which a file has values. */
+  filledLeaves: job({
+    pool: 'foreign',
+    priority: 'long',
+    code: () => import('./filled-leaves.ts'),
+    run: ({ filledLeaves }, _request: OneFile, { files }) => filledLeaves(files[0]!),
+  }),
   /** Lists the erased records of a file with their keys. */
   listErased: job({
     pool: 'foreign',

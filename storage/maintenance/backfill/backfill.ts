@@ -40,7 +40,8 @@ import { STEP_ITEMS } from '../../tasks/time-slices.ts'
 import type { ColumnPlan } from '../../values/auto/column-plan.ts'
 import { expectedGaps, fixedMark, formatHash, isGap, notFixed, shortHash } from '../../values/auto/marks.ts'
 import type { CandidateType } from '../../values/auto/candidate-types.ts'
-import type { ValueField } from '../../values/value-fields.ts'
+import { pathName, typeAt, withoutColumns } from '../../values/value-fields.ts'
+import type { ColumnPath, ValueField } from '../../values/value-fields.ts'
 import { isAuto } from '../../values/value-formats.ts'
 import type { MaintainedShard, MaintenanceDependencies } from '../job.ts'
 import { forADay, tell } from '../notices.ts'
@@ -90,6 +91,8 @@ export class Backfill {
   readonly #replaced: ReplacedCopies
   /** The wishes of the files of a flush that waits. They count like the marks of the table's files. */
   #wishes: readonly string[] = []
+  /** The columns that an erasure wants dropped, until a swap has done so. */
+  #unwanted: readonly ColumnPath[] = []
   #swap: Swap | null = null
   #catchUps = 0
   #done = { files: 0, bytes: 0 }
@@ -165,6 +168,16 @@ export class Backfill {
     }
   }
 
+  /**
+   * Asks for a swap that drops these columns, unless it finds values for them. Does a part of the work for all such columns so far, and
+   * returns whether more can be done at once. Throws as `advance`.
+   */
+  async drop(paths: readonly ColumnPath[]): Promise<boolean> {
+    this.#unwanted = [...this.#unwanted, ...paths]
+    if (this.#unwanted.length > 0) await this.advance()
+    return this.#unwanted.length > 0 && this.state === 'more'
+  }
+
   /** `leftBytesMax`: if more work than this is left, the call only plans. */
   async #advance(leftBytesMax: number): Promise<AdvanceResult | null> {
     this.state = 'later'
@@ -200,7 +213,8 @@ export class Backfill {
     const winners = this.#winningTypesIn(seen, before)
     const wanted = await this.#plans.plan(columns, marksIn(seen).union(new Set(this.#wishes)), before?.expected ?? {}, winners)
     if (wanted === null) return 'later'
-    const plan = this.#isFixed ? withoutChanges(wanted, columns) : wanted
+    this.#unwanted = this.#unwanted.filter(path => typeAt(columns, path) !== undefined)
+    const plan = withDropped(this.#isFixed ? withoutChanges(wanted, columns) : wanted, this.#unwanted)
     const isOutdated = (): boolean => !isSameTyping(before, this.#typing) || this.#shard.config.values !== config.values
     await this.#yieldIfLarge()
     if (isOutdated()) return 'more'
@@ -211,8 +225,8 @@ export class Backfill {
     const all = [...this.#snapshot.allFiles()]
     const files = all.filter(typing.swap === undefined ? file => file.range.kind !== 'none' && isStale(file) : isTyped)
     const bytes = sumOf(files)
-    // A change of the format or of a schema is deliberate, and need not wait.
-    const isPostponed = bytes > 0 && wasTyped(typing) && !this.#replaced.hasRoomFor(bytes)
+    // A change of the format or of a schema and an erasure are deliberate, and need not wait.
+    const isPostponed = bytes > 0 && wasTyped(typing) && this.#unwanted.length === 0 && !this.#replaced.hasRoomFor(bytes)
     const problem = this.#problemWith(files) ?? (isPostponed ? postponed : undefined)
     const isDone = typing.swap === undefined && files.length === 0
     typing = { ...typing, problem, wasTyped: wasTyped(typing) || isDone }
@@ -426,6 +440,8 @@ export class Backfill {
       throw error
     }
     swap.release(files)
+    const dropped = new Set(swap.target.dropped?.map(pathName))
+    this.#unwanted = this.#unwanted.filter(path => !dropped.has(pathName(path)))
     if (files.length > 0) this.#tellStreams()
     this.#shard.encoding.forgetColumns()
     await this.#endSwap()
@@ -515,6 +531,16 @@ function withoutChanges({ expected }: ColumnPlan, columns: readonly ValueField[]
     columns,
     dropped: [],
     changed: [],
+  }
+}
+
+function withDropped(plan: ColumnPlan, paths: readonly ColumnPath[]): ColumnPlan {
+  if (paths.length === 0) return plan
+  return {
+    ...plan,
+    columns: withoutColumns(plan.columns, paths),
+    dropped: [...plan.dropped, ...paths],
+    changed: [...plan.changed, ...paths],
   }
 }
 

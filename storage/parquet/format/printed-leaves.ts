@@ -55,7 +55,7 @@ export function printedLeaves(footer: ParquetFooter, group: RowGroup, bytesOf: (
   return leaves.filter(leaf => !voids.has(leaf) || needed.has(leaf))
 }
 
-function countsOnlyNulls(chunk: ColumnChunk | undefined): boolean {
+export function countsOnlyNulls(chunk: ColumnChunk | undefined): boolean {
   const meta = chunk && structField(chunk.struct, columnChunk.metaData)
   const stated = meta && structField(meta, columnMeta.statistics)
   return stated !== undefined && numberField(stated, nullCount) === entriesOf(chunk)
