@@ -211,6 +211,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
 
   const background = new Scope(env.clock)
   const stopping = background.signal
+  lags.groupLags.keepSampling(background)
   const scheduledBackups = backups?.scheduledBackups(broker, storage.store, stopping) ?? null
   const checks = startStoreMonitor(parts, storage, ({ id: code, message: reason }) => {
     state.notReady = `halted: ${reason}`

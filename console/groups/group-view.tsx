@@ -1,5 +1,6 @@
 import { Eraser, History, SearchX, Trash2, UserRoundX, Waypoints } from 'lucide-react'
 import type { ReactNode } from 'react'
+import { deletedUnreadText } from '../../src/http/api/contract/group-texts.ts'
 import type { GroupDetail, GroupMember, PartitionLag } from '../../src/http/api/contract/groups.ts'
 import { api, hasStatus, useApi } from '../lib/api.ts'
 import { count, duration, plural } from '../lib/format.ts'
@@ -11,7 +12,7 @@ import { SelectField } from '../ui/fields.tsx'
 import type { Values } from '../ui/fields.tsx'
 import { Bar, Card, Page, Stat, Stats } from '../ui/layout.tsx'
 import { Empty, Loaded, Notice } from '../ui/states.tsx'
-import { GroupState, groupTitle, lagScale } from './groups-view.tsx'
+import { GroupState, groupTitle, lagScale, lagText } from './groups-view.tsx'
 import { ResetOffsets } from './reset-offsets.tsx'
 
 const age = (seconds: number | null): string => duration(seconds === null ? null : seconds * 1000)
@@ -40,9 +41,14 @@ export function GroupView({ id }: { id: string }): ReactNode {
                 {advice}
               </Notice>
             ))}
+            {(group.deletedUnread ?? 0) > 0 && (
+              <Notice tone="warning" title={deletedUnreadText(group.deletedUnread!).message}>
+                {deletedUnreadText(group.deletedUnread!).advice}
+              </Notice>
+            )}
             <Stats>
               <Stat label="Lag" note={lagNote(group)}>
-                {count(group.lag)}
+                {lagText(group)}
               </Stat>
               <Stat label="Behind by" note="Age of the oldest unconsumed record">
                 {age(group.lagSeconds)}

@@ -24,6 +24,10 @@ export const isInternal = ({ id }: GroupSummary): boolean => topicOfDerivedId(id
 
 export const groupTitle = (id: string): string => (id.trim() === '' ? JSON.stringify(id) : id)
 
+export function lagText({ lag, isAtLeast }: Pick<GroupSummary, 'lag' | 'isAtLeast'>): string {
+  return isAtLeast === true && lag !== null ? `at least ${count(lag)}` : count(lag)
+}
+
 /** The lag of a full bar. A few records are no reason for one. */
 export function lagScale(rows: readonly { lag: number | null }[]): number {
   return rows.reduce((most, { lag }) => Math.max(most, lag ?? 0), 1000)
@@ -104,9 +108,9 @@ export function groupColumns(lagMax: number): Column<GroupSummary>[] {
       isPinned: true,
       kind: 'number',
       sortBy: ({ lag }) => lag,
-      cell: ({ lag }) => (
-        <Bar value={lag ?? 0} max={lagMax} tone="warning">
-          {count(lag)}
+      cell: group => (
+        <Bar value={group.lag ?? 0} max={lagMax} tone="warning">
+          {lagText(group)}
         </Bar>
       ),
     },

@@ -1,9 +1,9 @@
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import type { PartitionLag } from '../../src/http/api/contract/groups.ts'
+import { effectsText } from '../../src/http/api/contract/group-texts.ts'
 import type { Input, Output } from '../../src/http/api/contract/routes.ts'
 import { api, useApi } from '../lib/api.ts'
-import { count, plural, sum } from '../lib/format.ts'
+import { count, plural } from '../lib/format.ts'
 import { useSession } from '../lib/session.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
@@ -69,7 +69,11 @@ export function ResetOffsets({ id, topics }: { id: string; topics: readonly stri
     partitions: numbers.length > 0 ? numbers.map(Number) : undefined,
     to: to ?? 'earliest',
   }
-  const preview = useApi('POST /groups/:group/reset', { ...input, preview: true }, { enabled: to !== null && mayChange, isFixed: true })
+  const preview = useApi(
+    'POST /groups/:group/reset',
+    { ...input, preview: true, explain: true },
+    { enabled: to !== null && mayChange, isFixed: true },
+  )
   const reset = async (): Promise<string> => {
     const moves = preview.data!.partitions
     const [requests, shown] = [requestsFor(id, moves), new Set(moves.map(effectOf))]
@@ -124,22 +128,16 @@ export function ResetOffsets({ id, topics }: { id: string; topics: readonly stri
           />
         )}
       </div>
-      {to !== null && mayChange && (
-        <Loaded query={preview}>{({ partitions }) => <Preview moves={partitions} lags={group?.partitions ?? []} />}</Loaded>
-      )}
+      {to !== null && mayChange && <Loaded query={preview}>{result => <Preview {...result} />}</Loaded>}
     </FormDialog>
   )
 }
 
-function Preview({ moves, lags }: { moves: readonly Move[]; lags: readonly PartitionLag[] }): ReactNode {
-  // Without a committed offset, the group is where its lag begins.
-  const unread = new Map(lags.map(row => [keyOf(row), row.endOffset === null || row.lag === null ? null : row.endOffset - row.lag]))
-  const shiftOf = (move: Move): number => move.to - (move.from ?? unread.get(keyOf(move)) ?? move.to)
-  const [repeated, skipped] = [sum(moves, move => Math.max(0, -shiftOf(move))), sum(moves, move => Math.max(0, shiftOf(move)))]
+function Preview({ partitions: moves, effects }: Output<Route>): ReactNode {
   return (
     <div className="card">
       <p className="strip" role="status">
-        The group will reprocess {plural(repeated, 'record')} and skip {count(skipped)}.
+        {effects && effectsText(effects)}
       </p>
       <DataTable label="Preview" rows={moves} columns={columns} keyOf={keyOf} pageSize={6} />
     </div>

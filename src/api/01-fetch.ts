@@ -26,7 +26,6 @@ import { derivedClientAt } from '../security/derived-clients.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { missingLogError } from '../topics/missing-log.ts'
 import { preferReplicas } from './routing/read-replicas.ts'
-import { noteFetch } from '../groups/start-reads.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 
 type TopicResult = FetchResponse['responses'][number]
@@ -255,7 +254,6 @@ function begin(reads: readonly PartitionFetch[], isolation: Isolation, broker: B
       continue
     }
     const log = topic === null ? null : topics.partition(topic.id, read.partition)
-    if (log !== null) noteFetch(log, read.fetchOffset, context)
     read.begin(log, topic === null && byId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, read.partition), isolation)
   }
 }

@@ -15,7 +15,6 @@ import { PacedTasks } from '../../storage/tasks/paced-tasks.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { CurrentEnds, refreshEnds } from '../fetch/current-ends.ts'
 import { epochProblem } from '../fetch/partition-fetch.ts'
-import { noteLookup } from '../groups/start-reads.ts'
 import { OWN_REPLICA, isMirrorLog, toldEnds } from '../fetch/told-ends.ts'
 import type { Ends } from '../fetch/told-ends.ts'
 import type { RequestContext } from '../server/handler.ts'
@@ -97,7 +96,6 @@ export const listOffsets: ApiHandler<ListOffsetsRequest, ListOffsetsResponse> = 
         const topic = broker.topics.byName(name)
         const log = topic === null ? null : broker.topics.partition(topic.id, partitionIndex)
         if (log === null) return { partitionIndex, errorCode: missingLogError(topic, partitionIndex) }
-        noteLookup(log, asked.timestamp === LATEST, context)
         const result = answer(asked, log, call)
         return context.apiVersion === 0 ? asList(result, asked, log, call) : result
       },

@@ -35,12 +35,7 @@ export const offsetFetch: ApiHandler<OffsetFetchRequest, OffsetFetchResponse> = 
         asked.add(groupId)
         const copying = broker.links.copyOffsets(groupId, topics)
         if (copying !== null) await copying
-        const reply = await broker.groups.offsets.fetch(groupId, topics, request.requireStable, {
-          memberId,
-          memberEpoch,
-          isOwn,
-          client: context,
-        })
+        const reply = await broker.groups.offsets.fetch(groupId, topics, request.requireStable, { memberId, memberEpoch, isOwn })
         return { groupId, ...(reply.errorCode === KafkaError.NONE ? reply : failed(group, reply.errorCode, context)) }
       })
       return { groups }
@@ -48,11 +43,7 @@ export const offsetFetch: ApiHandler<OffsetFetchRequest, OffsetFetchResponse> = 
     const asked = request.topics?.map(({ name, partitionIndexes }) => ({ name, partitionIndexes, topicId: ZERO_UUID })) ?? null
     const copying = broker.links.copyOffsets(request.groupId, asked)
     if (copying !== null) await copying
-    const { errorCode, topics } = await broker.groups.offsets.fetch(request.groupId, asked, request.requireStable, {
-      memberId: null,
-      memberEpoch: -1,
-      client: context,
-    })
+    const { errorCode, topics } = await broker.groups.offsets.fetch(request.groupId, asked, request.requireStable)
     return errorCode === KafkaError.NONE ? { topics } : failed(request, errorCode, context)
   },
 

@@ -2,6 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
+import { deletedUnreadText, effectsText } from '../http/api/contract/group-texts.ts'
+import type { LagTrend } from '../http/api/contract/groups.ts'
 import type { Output } from '../http/api/contract/routes.ts'
 import { partialCommits } from '../lag/partial-commits.ts'
 import { topicOfDerivedId } from '../security/derived-clients.ts'
@@ -72,17 +74,17 @@ export function groups(command: Command, cli: Cli): void {
 }
 
 async function list({ api, terminal, show }: Session, { topic, all }: { topic?: string; all?: boolean }): Promise<void> {
-  const found = await api.call('GET /groups', { topic })
+  const found = await api.callPreferringHttp('GET /groups', { topic })
   const result = { groups: found.groups.filter(({ id }) => all === true || topicOfDerivedId(id) === null) }
   show(result, () =>
     terminal.table(
       ['GROUP', 'TYPE', 'STATE', 'MEMBERS', 'LAG', 'TOPICS'],
-      result.groups.map(({ id, type, state, members, lag, topics }) => [
+      result.groups.map(({ id, type, state, members, lag, isAtLeast, topics }) => [
         id,
         type,
         stateCell(state),
         members,
-        lag,
+        lagCell(lag, isAtLeast),
         topics.join(',') || null,
       ]),
     ),
@@ -107,11 +109,10 @@ async function keepDescribing(session: Session, group: string): Promise<void> {
 }
 
 async function describe({ api, terminal, show }: Session, group: string): Promise<void> {
-  const detail = await api.call('GET /groups/:group', { group })
-  const { type, state, assignor, members, lag, lagSeconds, partitions } = detail
+  const detail = await api.callPreferringHttp('GET /groups/:group', { group })
+  const { type, state, assignor, members, lag, lagSeconds, partitions, trend, committedAt, deletedUnread = 0 } = detail
   const clientIds = new Map(members.map(({ id, clientId }) => [id, clientId]))
-  const known = detail.causes ?? (lag === 0 && members.length < 2 ? [] : await api.lagCauses(group))
-  const causes = known ?? (lag === 0 ? [] : undefined)
+  const causes = detail.causes ?? (lag === 0 ? [] : undefined)
   show({ ...detail, causes }, () => {
     terminal.fields({
       Group: group,
@@ -119,12 +120,15 @@ async function describe({ api, terminal, show }: Session, group: string): Promis
       State: stateCell(state),
       Assignor: assignor || null,
       Members: members.length,
-      Lag: lag,
+      Lag: lagCell(lag, detail.isAtLeast),
       Behind: secondsText(lagSeconds),
+      ...(trend !== undefined && { Trend: trendText(trend) }),
+      ...(typeof committedAt === 'number' && { Commit: `${secondsText(Math.max(0, Date.now() - committedAt) / 1000)} ago` }),
       ...(causes === undefined && { Cause: 'unknown: it needs the HTTP port (--url), and an answer from each broker' }),
     })
     const skips = (detail.uncommitted ?? []).map(one => partialCommits(one.topic, one.partitions))
-    for (const { message, advice } of [...(causes ?? []), ...skips]) for (const text of ['', message, advice]) terminal.line(text)
+    for (const { message, advice } of [...(causes ?? []), ...(deletedUnread > 0 ? [deletedUnreadText(deletedUnread)] : []), ...skips])
+      for (const text of ['', message, advice]) terminal.line(text)
     terminal.section(
       ['TOPIC', 'PARTITION', 'OFFSET', 'END', 'LAG', 'BEHIND', 'CLIENT'],
       partitions.map(one => [
@@ -151,12 +155,16 @@ async function describe({ api, terminal, show }: Session, group: string): Promis
 
 async function reset({ api, terminal, json, show, confirm }: Session, options: ResetOptions, group: string): Promise<void> {
   const input = { group, to: options.to, topic: options.topic, partitions: options.partition }
-  const print = ({ partitions }: Output<typeof RESET>): void =>
+  const print = ({ partitions, effects, isNew }: Output<typeof RESET>): void => {
     terminal.table(
       ['TOPIC', 'PARTITION', 'FROM', 'TO', 'LAG'],
       partitions.map(({ topic, partition, from, to, lag }) => [topic, partition, from, to, lag]),
     )
-  const preview = await api.call(RESET, { ...input, preview: true }).catch((error: unknown) => {
+    if (effects !== undefined && !isNew) terminal.line(effectsText(effects))
+  }
+  const isPreviewOnly = options.preview === true || options.dryRun === true
+  const isPreviewShown = terminal.streams.stdin.isTTY === true && !json
+  const preview = await api.call(RESET, { ...input, preview: true, explain: isPreviewOnly || isPreviewShown }).catch((error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'GROUP_ID_NOT_FOUND') throw error
     throw new ApiError(
       error.status,
@@ -168,13 +176,12 @@ async function reset({ api, terminal, json, show, confirm }: Session, options: R
   const end = preview.partitions.reduce((most, { to, lag }) => Math.max(most, to + lag), 0)
   if (typeof input.to === 'object' && 'offset' in input.to && input.to.offset > end) throw offsetBeyondEnd('--to', input.to.offset, end)
   if (preview.isNew) terminal.inform(`there is no group ${group} yet, so this reset creates it. bayou groups list shows the others`)
-  if (options.preview === true || options.dryRun === true) {
+  if (isPreviewOnly) {
     return show(preview, () => {
       print(preview)
       terminal.note('Nothing was changed.')
     })
   }
-  const isPreviewShown = terminal.streams.stdin.isTTY === true && !json
   if (isPreviewShown) print(preview)
   await confirm(`Set the offsets of ${group} in ${counted(preview.partitions.length, 'partition')}?`)
   const result = await api.call(RESET, input)
@@ -193,6 +200,20 @@ async function remove({ api, terminal, json, show, confirm }: Session, _: object
     if (!json) terminal.line(`Deleted the group ${group}.`)
   }
   show({ deleted: ids }, () => undefined)
+}
+
+function lagCell(lag: number | null, isAtLeast = false): Cell {
+  return isAtLeast && lag !== null ? `at least ${lag}` : lag
+}
+
+function trendText({ direction, consumedPerSecond, arrivedPerSecond, secondsToCatchUp }: LagTrend): string {
+  const rate = (count: number): string => count.toLocaleString('en-US', { maximumFractionDigits: count < 10 ? 1 : 0 })
+  const rates =
+    consumedPerSecond === null || arrivedPerSecond === null
+      ? ''
+      : `: ${rate(consumedPerSecond)} records/s consumed, ${rate(arrivedPerSecond)} arriving`
+  const left = secondsToCatchUp === null ? '' : `, about ${secondsText(secondsToCatchUp)} left`
+  return direction === null ? 'unknown' : `${direction.replace('-', ' ')}${rates}${left}`
 }
 
 function stateCell(state: string): Cell {

@@ -12,8 +12,8 @@ import { ASSIGNORS } from './consumer/assignors.ts'
 import { malformed, refused } from './consumer/consumer-group.ts'
 import type { ConsumerLimits, HeartbeatReply, HeartbeatRequest } from './consumer/types.ts'
 import { GroupDescriptions } from './describe.ts'
-import { expiredOf } from './expiry.ts'
 import { GroupPartitions } from './group-partitions.ts'
+import { KeptOffsets } from './kept-offsets.ts'
 import { OffsetRequests } from './offset-requests.ts'
 import type { GroupConfig, GroupCoordinatorOptions } from './ports.ts'
 import { ShareRequests } from './share-requests.ts'
@@ -40,6 +40,7 @@ export class GroupCoordinator {
   readonly #options: GroupCoordinatorOptions
   readonly #consumerLimits: ConsumerLimits
   readonly #loadedPartitions: GroupPartitions
+  readonly #keptOffsets: KeptOffsets
   #sweepTimer: Timer | null = null
   #sweepNext = 0
 
@@ -51,6 +52,7 @@ export class GroupCoordinator {
       newMemberJoinTimeoutMs: NEW_MEMBER_JOIN_TIMEOUT_MS,
     }
     this.#options = options
+    this.#keptOffsets = new KeptOffsets(options)
     this.#consumerLimits = consumerLimitsFrom(config)
     this.#loadedPartitions = new GroupPartitions(options, { classic, consumerOf: groupId => this.#consumerLimitsOf(groupId) })
     this.offsets = new OffsetRequests(this.#loadedPartitions, {
@@ -99,7 +101,7 @@ export class GroupCoordinator {
 
   /** The principal to which the group's memory is charged, if the group is loaded. */
   ownerOf(groupId: string): Owner {
-    return this.#loadedPartitions.ownerOf(groupId)
+    return this.#loadedPartitions.entryOf(groupId)?.owner
   }
 
   /** Resolves when the rebalance that the join begins or takes part in is over. */
@@ -222,17 +224,16 @@ export class GroupCoordinator {
   }
 
   async #sweep(partition: number): Promise<void> {
-    const { config, env, topics, metrics } = this.#options
+    const { metrics } = this.#options
     if (!this.#options.offsetsPartitions.exists()) return
     const found = await this.#loadedPartitions.at(partition)
     if (found.kind === 'unavailable') return
     const { statePartition } = found
-    const retentionMs = config['offsets.retention.minutes'] * 60_000
-    const nowMs = env.clock.now()
+    const expiredOf = await this.#keptOffsets.expiryIn(statePartition, this.#loadedPartitions.loaded())
     for (const entry of Array.from(statePartition.entries())) {
       const moving = statePartition.placeOffsets(entry.group.id)
       if (moving !== null && (await moving) !== KafkaError.NONE) continue
-      const { places, group } = expiredOf(entry, statePartition.pending, topics, retentionMs, nowMs)
+      const { places, group } = expiredOf(entry)
       if (places.length === 0 && !group) continue
       metrics?.offsetsExpired?.(places.length)
       await new Promise<number>(done => statePartition.remove(entry, places, group, done))

@@ -2,8 +2,10 @@
  * Finds the offsets of a group that have expired (KIP-211). The retention time starts when the group becomes empty. For groups that only
  * store offsets, and for topics that a group with members no longer reads, it starts with the last commit. Offsets of deleted topics expire
  * too, unless the topics are soft-deleted. If an open transaction has an offset for a partition, its offset does not expire before the
- * transaction ends.
+ * transaction ends. Unlike in Kafka, an offset whose time is over can be kept (`kept-offsets.ts`).
  */
+import type { TopicId } from '../../storage/types.ts'
+import { belongsTo } from './offset-table.ts'
 import { subscribesTo } from './consumer/consumer-group.ts'
 import type { TopicIndex } from './ports.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
@@ -19,6 +21,9 @@ import { topicOfDerivedId } from '../security/derived-clients.ts'
  */
 const GONE_GRACE_MS = 10 * 60 * 1000
 
+/** Decides about an offset of an existing topic whose retention time is over. */
+export type IsKept = (topicId: TopicId, partition: number, offset: CommittedOffset) => boolean
+
 export interface Expiry {
   readonly places: readonly OffsetPlace[]
   /** Whether nothing is left of the group afterwards, so that it is deleted too. */
@@ -26,7 +31,14 @@ export interface Expiry {
 }
 
 /** `nowMs` is wall-clock time, as are the times in the records. */
-export function expiredOf(entry: GroupEntry, pending: PendingOffsets, topics: TopicIndex, retentionMs: number, nowMs: number): Expiry {
+export function expiredOf(
+  entry: GroupEntry,
+  pending: PendingOffsets,
+  topics: TopicIndex,
+  retentionMs: number,
+  nowMs: number,
+  isKept: IsKept,
+): Expiry {
   // Share groups stay until they are deleted, as in Kafka.
   if (entry.managed?.type === 'share') return { places: [], group: false }
   const { offsets } = entry
@@ -38,10 +50,13 @@ export function expiredOf(entry: GroupEntry, pending: PendingOffsets, topics: To
   const places: OffsetPlace[] = []
   for (const [topic, partitions] of offsets.topics()) {
     const retained = !mayExpire(entry, topic)
+    const topicId = topics.resolve(topic)?.id
     for (const [partition, offset] of partitions) {
       if (pending.has(id, topic, partition) || topics.isSoftDeleted?.(offset.topicId) === true) continue
-      if (topicIsGone(offset, topics, nowMs) || (!retained && isExpired(entry, offset, retentionMs, nowMs)))
-        places.push({ topic, partition })
+      const isOver = !retained && isExpired(entry, offset, retentionMs, nowMs)
+      // A client that has named a retention time gets exactly that.
+      const mayStay = isOver && topicId !== undefined && belongsTo(offset, topicId) && offset.expireTimestampMs === -1
+      if (mayStay ? !isKept(topicId, partition, offset) : isOver || topicIsGone(offset, topics, nowMs)) places.push({ topic, partition })
     }
   }
   return { places, group: isFree(entry) && entry.writes === 0 && places.length === offsets.size && !pending.hasGroup(id) }

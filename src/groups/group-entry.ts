@@ -1,7 +1,7 @@
 /** The state that the coordinator keeps for one group of any type. */
 import type { Timer } from '../../storage/env.ts'
+import type { TopicId } from '../../storage/types.ts'
 import type { Owner } from '../quotas/shares.ts'
-import type { Beginnings, Requester } from './beginnings.ts'
 import type { ConsumerGroup } from './consumer/types.ts'
 import type { RecordBytes } from '../internal-topics/record-codec.ts'
 import type { ManagedGroup } from './managed-group.ts'
@@ -31,8 +31,12 @@ export interface GroupEntry {
    */
   lost: boolean
   readonly offsets: OffsetTable
-  /** Null until consumers have got partitions from this coordinator. */
-  beginnings: Beginnings | null
+  /** By topic and partition (`first-ends.ts`). They are in memory only, so a new coordinator starts with the ends that it finds. */
+  readonly firstEnds: Map<TopicId, Map<number, number>>
+  /** When this coordinator last wrote a change of the members, in Unix milliseconds; 0 if it never has. */
+  changedMs: number
+  /** Whether a look at the assignment is due, for `firstEnds`. */
+  isReassigned: boolean
   /**
    * Offsets are stored by topic name, and are moved to another name when their topic is deleted or undeleted (`offset-moves.ts`). This is
    * the list of topics (`topics.all()`) for which `offsets` last needed no move; null to check again.
@@ -66,7 +70,9 @@ export function newEntry(group: Group, offsets: OffsetTable): GroupEntry {
     consumerRecords: new ConsumerRecords(),
     lost: false,
     offsets,
-    beginnings: null,
+    firstEnds: new Map(),
+    changedMs: 0,
+    isReassigned: false,
     offsetsPlacedFor: null,
     movingOffsets: null,
     persisted: false,
@@ -92,16 +98,13 @@ export function isFree({ group, consumer, managed }: GroupEntry): boolean {
   return group.phase === 'Empty' && group.pendingMembers.size === 0 && !hasConsumers(consumer) && (managed?.memberCount ?? 0) === 0
 }
 
+export function memberCountOf({ group, consumer, managed }: GroupEntry): number {
+  return managed?.memberCount ?? (consumer ?? group).members.size
+}
+
 /** Whether there is a consumer group with members. */
 export function hasConsumers(consumer: ConsumerGroup | null): consumer is ConsumerGroup {
   return consumer !== null && consumer.members.size > 0
-}
-
-/** Whether a member of the group has this client id and host. */
-export function hasMemberLike({ group, consumer }: GroupEntry, { clientId, clientHost }: Requester): boolean {
-  const members: Iterable<Omit<Requester, 'connectionId'>> =
-    consumer?.members.values().map(one => one.subscription) ?? group.members.values()
-  return Iterator.from(members).some(one => one.clientHost === clientHost && one.clientId === (clientId ?? ''))
 }
 
 /** Returns how many records `stateRecords` would return. */

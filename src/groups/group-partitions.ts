@@ -2,10 +2,10 @@
 import { KafkaError, errorMessage } from '../../protocol/errors.ts'
 import { LoadedPartitions, unavailable } from '../internal-topics/partitions.ts'
 import type { Lookup, Tenure } from '../internal-topics/partitions.ts'
-import type { Owner } from '../quotas/shares.ts'
 import { TopicMatchers } from './consumer/topic-matchers.ts'
 import type { ConsumerLimits } from './consumer/types.ts'
 import type { GroupLimits } from './classic/types.ts'
+import type { GroupEntry } from './group-entry.ts'
 import { refusal } from './managed-group.ts'
 import type { ManagedGroup, Refusal } from './managed-group.ts'
 import type { ManagedEvent } from './managed-partition.ts'
@@ -77,9 +77,10 @@ export class GroupPartitions {
     return this.#loadedPartitions.at(this.partitionOf(groupId), waitMs)
   }
 
-  ownerOf(groupId: string): Owner {
+  /** Undefined unless the group is loaded. */
+  entryOf(groupId: string): GroupEntry | undefined {
     const found = this.mayHave(groupId) ? this.#loadedPartitions.now(this.partitionOf(groupId)) : null
-    return found?.kind === 'ready' ? found.statePartition.get(groupId)?.owner : undefined
+    return found?.kind === 'ready' ? found.statePartition.get(groupId) : undefined
   }
 
   isLoaded(partition: number): boolean {
@@ -136,6 +137,7 @@ export class GroupPartitions {
         groupConfig: this.#options.groupConfig,
         size: this.#size,
         topics,
+        logs: this.#options.logs,
         matchers: this.#matchers,
         metrics: metrics ?? {},
         partitionLog,

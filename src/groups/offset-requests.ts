@@ -15,16 +15,15 @@ import { CONSUMER_PROTOCOL_TYPE } from './classic/consumer-protocol.ts'
 import { admitCommit, admitTransactionalCommit } from './classic/group.ts'
 import { subscribedTopicsOf } from './classic/subscription.ts'
 import { admitConsumerFetch, subscribesTo } from './consumer/consumer-group.ts'
-import { hasMemberLike, isFree } from './group-entry.ts'
+import { isFree, memberCountOf } from './group-entry.ts'
 import type { GroupEntry } from './group-entry.ts'
 import type { GroupPartitions } from './group-partitions.ts'
-import { REWRITE_SHARE } from './offset-table.ts'
+import { REWRITE_SHARE, belongsTo } from './offset-table.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
-import type { GroupCoordinatorOptions, GroupMetrics, LeadershipCheck, Place, TopicIndex } from './ports.ts'
-import { Beginnings } from './beginnings.ts'
-import type { Requester } from './beginnings.ts'
-import { assignedPartitions, leftTopicsOf, recordsBehind, unassignedPartitions } from './progress.ts'
-import type { TopicProgress, TopicUse } from './progress.ts'
+import type { GroupCoordinatorOptions, GroupMetrics, LeadershipCheck, TopicIndex } from './ports.ts'
+import { firstEndOf, noteFirstEnds } from './first-ends.ts'
+import { progressOf, recordsBehind } from './progress.ts'
+import type { TopicProgress } from './progress.ts'
 import type { Producer } from './record-log.ts'
 import type { CommittedOffset, OffsetCommit } from './records.ts'
 import type { GroupPartition } from './partition.ts'
@@ -176,7 +175,7 @@ export class OffsetRequests {
     groupId: string,
     topics: readonly FetchTopic[] | null,
     requireStable: boolean,
-    member: { readonly memberId: string | null; readonly memberEpoch: number; readonly isOwn?: boolean; readonly client?: Requester } = {
+    member: { readonly memberId: string | null; readonly memberEpoch: number; readonly isOwn?: boolean } = {
       memberId: null,
       memberEpoch: -1,
     },
@@ -207,37 +206,16 @@ export class OffsetRequests {
     const replies = await this.#someOffsets(entry, topics, pending, inherited)
     if (inherited !== undefined && !(await resumeWithinLogs(groupId, inherited, this.#options)))
       return { errorCode: KafkaError.COORDINATOR_LOAD_IN_PROGRESS, topics: [] }
-    if (entry === undefined) return { errorCode: KafkaError.NONE, topics: replies }
-    if (member.isOwn === true) return { errorCode: KafkaError.NONE, topics: replies.map(topic => this.#withBeginnings(entry, topic)) }
-    // A member of the consumer protocol names itself, and asks only for partitions that it has just got.
-    if (consumer !== null && member.memberId) (entry.beginnings ??= new Beginnings()).rebalanced()
-    const uncommitted = entry.beginnings === null ? [] : this.#uncommittedOf(entry, replies)
-    if (uncommitted.length > 0 && member.client !== undefined && hasMemberLike(entry, member.client))
-      await entry.beginnings?.watch(uncommitted, member.client, this.#options)
-    return { errorCode: KafkaError.NONE, topics: replies }
+    if (entry === undefined || member.isOwn !== true) return { errorCode: KafkaError.NONE, topics: replies }
+    return { errorCode: KafkaError.NONE, topics: replies.map(topic => this.#withFirstEnds(entry, topic)) }
   }
 
-  /** Only for the HTTP API and the command line: the metadata of a partition without a commit is the end at which the group began. */
-  #withBeginnings({ beginnings }: GroupEntry, topic: FetchTopicReply): FetchTopicReply {
+  /** Only for the HTTP API and the command line: the metadata of a partition without a commit is the offset from which its lag counts. */
+  #withFirstEnds({ firstEnds }: GroupEntry, topic: FetchTopicReply): FetchTopicReply {
     const topicId = this.#resolve(topic)?.id
     const told = (one: FetchPartitionReply): FetchPartitionReply =>
-      one.committedOffset >= 0 ? one : { ...one, metadata: String((topicId && beginnings?.of(topicId, one.partitionIndex)) ?? '') }
+      one.committedOffset >= 0 ? one : { ...one, metadata: String((topicId && firstEndOf(firstEnds, topicId, one.partitionIndex)) ?? '') }
     return { ...topic, partitions: topic.partitions.map(told) }
-  }
-
-  /** The partitions of a reply that have no commit and are assigned. */
-  #uncommittedOf(entry: GroupEntry, replies: readonly FetchTopicReply[]): Place[] {
-    const isUncommitted = ({ committedOffset, errorCode }: FetchPartitionReply): boolean =>
-      committedOffset < 0 && errorCode === KafkaError.NONE
-    const lacking = replies.filter(({ partitions }) => partitions.some(isUncommitted))
-    const assigned = lacking.length === 0 ? null : assignedPartitions(entry, this.#options.topics)
-    return lacking.flatMap(topic => {
-      const topicId = this.#resolve(topic)?.id
-      if (topicId === undefined) return []
-      const held = new Set(assigned?.get(topicId))
-      const partitions = topic.partitions.filter(one => held.has(one.partitionIndex) && isUncommitted(one))
-      return partitions.map(({ partitionIndex }) => ({ topicId, partition: partitionIndex }))
-    })
   }
 
   /**
@@ -472,19 +450,22 @@ export class OffsetRequests {
     await Promise.all(this.#loadedPartitions.served().map(partition => this.load(partition)))
   }
 
-  /** Yields the progress of all loaded groups in each of their topics, except deleted topics. */
-  *progress(): Generator<TopicProgress, void> {
-    for (const statePartition of this.#loadedPartitions.loaded())
-      for (const entry of statePartition.entries()) yield* this.#progressOf(entry)
+  /** Yields the progress of all loaded groups, or of one, in each of their topics, except deleted topics. */
+  *progress(groupId?: string): Generator<TopicProgress, void> {
+    const all = Iterator.from(this.#loadedPartitions.loaded()).flatMap(statePartition => statePartition.entries())
+    for (const entry of groupId === undefined ? all : [this.#loadedPartitions.entryOf(groupId)])
+      if (entry !== undefined) yield* progressOf(entry, this.#options.topics)
   }
 
-  /** The number of members of each loaded group. */
-  memberCounts(): Map<string, number> {
-    const counts = new Map<string, number>()
-    for (const statePartition of this.#loadedPartitions.loaded())
-      for (const { group, consumer, managed } of statePartition.entries())
-        counts.set(group.id, managed?.memberCount ?? (consumer ?? group).members.size)
-    return counts
+  /** The number of members of a group; null if it is not loaded. */
+  memberCountOf(groupId: string): number | null {
+    const entry = this.#loadedPartitions.entryOf(groupId)
+    return entry === undefined ? null : memberCountOf(entry)
+  }
+
+  /** Notes the ends that were missed at the assignment, or that an earlier coordinator knew. */
+  noteFirstEnds(topics: Iterable<TopicProgress>): Promise<void> {
+    return noteFirstEnds(topics, this.#options.logs)
   }
 
   /** The lag of one group in each of its partitions. Null if this broker does not have the group, or a leader does not answer. */
@@ -493,51 +474,17 @@ export class OffsetRequests {
     const found = await this.#loadedPartitions.of(groupId)
     const entry = found.kind === 'ready' ? found.statePartition.get(groupId) : undefined
     if (entry === undefined) return null
-    const bounds = await logs.boundsOf(new Set(this.#progressOf(entry).map(({ topicId }) => topicId)))
+    const bounds = await logs.boundsOf(new Set(progressOf(entry, topics).map(({ topicId }) => topicId)))
     const lags: PartitionLag[] = []
-    for (const { topicId, offsets } of this.#progressOf(entry)) {
-      for (const [partition, offset] of offsets) {
+    for (const { topicId, partitions } of progressOf(entry, topics)) {
+      for (const { partition, offset } of partitions.filter(one => (one.offset ?? one.member) !== null)) {
         const log = bounds.of(topicId, partition)
         if (log === null) return null
-        lags.push({ topic: topics.byId(topicId)!.name, topicId, partition, records: recordsBehind(offset, log) })
+        const from = offset ?? firstEndOf(entry.firstEnds, topicId, partition) ?? Infinity
+        lags.push({ topic: topics.byId(topicId)!.name, topicId, partition, records: recordsBehind(from, log) })
       }
     }
     return lags
-  }
-
-  *#progressOf(entry: GroupEntry): Generator<TopicProgress, void> {
-    const { topics } = this.#options
-    const byTopic = new Map<TopicId, Map<number, number | null>>()
-    const times = new Map<TopicId, Map<number, number>>()
-    const assigned = assignedPartitions(entry, topics)
-    const unassigned = unassignedPartitions(entry, topics, assigned)
-    const hasLeft = leftTopicsOf(entry)
-    const useOf = (topicId: TopicId): TopicUse => {
-      if (assigned.get(topicId)?.length) return 'assigned'
-      if (unassigned.has(topicId)) return 'not-assigned'
-      if (entry.group.protocolType === null && entry.consumer === null && entry.managed === null) return 'self-assigned'
-      return hasLeft(topics.byId(topicId)?.name ?? '') ? 'not-subscribed' : 'unknown'
-    }
-    for (const [topicId, partitions] of [...assigned, ...unassigned])
-      byTopic.set(topicId, new Map(partitions.map(partition => [partition, null])))
-    for (const [name, partitions] of entry.offsets.topics()) {
-      const topicId = topics.resolve(name)?.id
-      if (topicId === undefined) continue
-      const offsets = byTopic.getOrInsertComputed(topicId, () => new Map())
-      // A negative offset stands for none.
-      for (const [partition, value] of partitions) if (belongsTo(value, topicId) && value.offset >= 0) offsets.set(partition, value.offset)
-      times.set(topicId, new Map(Array.from(partitions, ([partition, value]) => [partition, value.commitTimestampMs])))
-    }
-    for (const [topicId, offsets] of byTopic)
-      if (offsets.size > 0)
-        yield {
-          groupId: entry.group.id,
-          topicId,
-          use: useOf(topicId),
-          offsets,
-          committedMs: times.get(topicId) ?? new Map(),
-          beginnings: entry.beginnings,
-        }
   }
 
   #allOffsets(entry: GroupEntry | undefined, pending: PendingOffsets | null): FetchTopicReply[] {
@@ -614,11 +561,6 @@ function deletedAtSource({ offsets: here }: GroupEntry, offsets: readonly Copied
   const hasOwn = ([, partitions]: [string, ReadonlyMap<number, CommittedOffset>]): boolean =>
     partitions.values().some(({ leaderEpoch }) => leaderEpoch !== COPIED_EPOCH)
   return gone.length === 0 || [...here.topics()].some(hasOwn) ? [] : gone
-}
-
-/** False for an offset of an earlier topic of the same name, which was deleted. */
-function belongsTo(offset: CommittedOffset, topicId: TopicId | undefined): boolean {
-  return offset.topicId === ZERO_UUID || offset.topicId === topicId
 }
 
 function fetched(partitionIndex: number, offset: CommittedOffset): FetchPartitionReply {

@@ -1,4 +1,6 @@
 /** The committed offsets of one group. Only durable offsets are in it. */
+import { ZERO_UUID } from '../../protocol/schema/field.ts'
+import type { TopicId } from '../../storage/types.ts'
 import type { CommittedOffset } from './records.ts'
 
 /** Estimated bytes of the objects and maps of one offset. */
@@ -65,4 +67,9 @@ export function repeats(commit: CommittedOffset, stored: CommittedOffset | undef
 /** The memory that an offset takes, estimated in bytes. */
 export function offsetSize({ metadata }: CommittedOffset): number {
   return OFFSET_OVERHEAD + metadata.length
+}
+
+/** False for an offset of an earlier topic of the same name, which was deleted. */
+export function belongsTo(offset: CommittedOffset, topicId: TopicId | undefined): boolean {
+  return offset.topicId === ZERO_UUID || offset.topicId === topicId
 }

@@ -5,7 +5,8 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { assertNever } from '../../storage/types.ts'
-import { Beginnings } from './beginnings.ts'
+import { noteFirstEnds } from './first-ends.ts'
+import { progressOf } from './progress.ts'
 import type { Clock, Env } from '../../storage/env.ts'
 import type { PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
 import type { Owner } from '../quotas/shares.ts'
@@ -31,7 +32,7 @@ import { homeOf, offsetMoves } from './offset-moves.ts'
 import { OffsetTable, repeats } from './offset-table.ts'
 import type { StateSize } from '../internal-topics/state-size.ts'
 import { PendingOffsets } from './pending-offsets.ts'
-import type { GroupLogger, GroupMetrics, TopicIndex } from './ports.ts'
+import type { GroupLogger, GroupMetrics, TopicIndex, TopicLogs } from './ports.ts'
 import { groupRecord, offsetRecord } from './records.ts'
 import type { RecordBytes } from '../internal-topics/record-codec.ts'
 import type { OffsetCommit, OffsetPlace } from './records.ts'
@@ -58,6 +59,7 @@ const BATCH_BYTES_MAX = 512 * 1024
  * too large; for a consumer group, the topics of all members are processed together.
  */
 const GROUP_BYTES_MAX = 16 * 1024 * 1024
+const ASSIGNMENT_LOOK_MS = 100
 
 export interface GroupPartitionOptions {
   readonly env: Env
@@ -69,6 +71,7 @@ export interface GroupPartitionOptions {
   readonly groupConfig: (groupId: string, name: string) => string
   readonly size: StateSize
   readonly topics: TopicIndex
+  readonly logs: TopicLogs
   readonly matchers: TopicMatchers
   readonly metrics: GroupMetrics
   readonly partitionLog: PartitionLog
@@ -116,7 +119,10 @@ export class GroupPartition {
       limitsOf: options.consumerLimitsOf,
       now: () => this.now(),
       closed: () => this.#closed,
-      write: (entry, records, on) => this.#write(entry, records, on),
+      write: (entry, records, on) => {
+        if (records.length > 0) this.#membersChanged(entry)
+        this.#write(entry, records, on)
+      },
       dispatch: (entry, event) => this.dispatch(entry, event),
       touched: entry => this.#touched(entry),
       restoreManaged: entry => this.managed.restore(entry),
@@ -624,14 +630,31 @@ export class GroupPartition {
       case 'persist':
         return this.#persist(entry, effect.value, effect.purpose)
       case 'note':
-        if (effect.text === 'stable') (entry.beginnings ??= new Beginnings()).rebalanced()
+        if (effect.text === 'stable') this.#membersChanged(entry)
         return this.#note(entry.group, effect)
       default:
         return assertNever(effect)
     }
   }
 
+  /** Looks at the new assignment soon. Many members can change in a row, and a look takes time for each partition, so looks are spaced. */
+  #membersChanged(entry: GroupEntry): void {
+    const { env, topics, logs, log } = this.#options
+    const waitMs = env.clock.now() - entry.changedMs < ASSIGNMENT_LOOK_MS ? ASSIGNMENT_LOOK_MS : 0
+    entry.changedMs = env.clock.now()
+    if (entry.isReassigned) return
+    entry.isReassigned = true
+    env.clock.schedule(waitMs, () => {
+      entry.isReassigned = false
+      if (this.#closed) return
+      noteFirstEnds(progressOf(entry, topics), logs).catch((error: unknown) =>
+        log.error({ group: entry.group.id, err: error }, 'the lag of groups could not be measured'),
+      )
+    })
+  }
+
   #persist(entry: GroupEntry, value: GroupMetadata, purpose: PersistPurpose): void {
+    this.#membersChanged(entry)
     const persisted = (errorCode: number): void => {
       // INVALID_COMMIT_OFFSET_SIZE means that the record is too large, but clients expect that code only for offsets.
       const code = errorCode === KafkaError.INVALID_COMMIT_OFFSET_SIZE ? KafkaError.UNKNOWN_SERVER_ERROR : errorCode

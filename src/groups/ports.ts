@@ -64,23 +64,17 @@ export interface Place {
   readonly partition: number
 }
 
-/** The consumer that a leader is to watch, and when it asked for its offsets. */
-export type WatchId = readonly [client: number, connection: number, askedMs: number]
-
-export interface StartReads {
-  /** Null if no request has shown it. */
-  readonly began: 'start' | 'end' | null
-  /** The end of the log when the watch began. */
-  readonly end: number
+export interface LogEnds {
+  of(topicId: TopicId, partition: number): { readonly logStartOffset: number; readonly highWatermark: number } | null
 }
 
 /** Asks the leaders of partitions about their logs. The results lack the partitions whose leader has not told. */
 export interface TopicLogs {
   startsOf<P extends Place>(places: readonly P[]): Promise<ReadonlyMap<P, number>>
-  startReadsOf(places: readonly Place[], id: WatchId): Promise<ReadonlyMap<Place, StartReads>>
-  boundsOf(
-    topicIds: ReadonlySet<TopicId>,
-  ): Promise<{ of(topicId: TopicId, partition: number): { readonly logStartOffset: number; readonly highWatermark: number } | null }>
+  /** The bounds that the leaders have in memory. */
+  boundsOf(topicIds: ReadonlySet<TopicId>): Promise<LogEnds>
+  /** Like `boundsOf`, but mirrors and attached topics have the ends that a consumer would be told. */
+  endsOf(topicIds: ReadonlySet<TopicId>): Promise<LogEnds>
 }
 
 export interface GroupCoordinatorOptions {

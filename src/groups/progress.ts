@@ -1,13 +1,13 @@
 /** How far a group has got in each topic that it reads, for its lag. */
 import type { TopicId } from '../../storage/types.ts'
-import type { Beginnings } from './beginnings.ts'
 import { CONSUMER_PROTOCOL_TYPE, assignedIn } from './classic/consumer-protocol.ts'
 import { subscribedTopicsOf } from './classic/subscription.ts'
 import { subscribesTo } from './consumer/consumer-group.ts'
 import { heldPartitions } from './consumer/reconcile.ts'
-import { hasConsumers } from './group-entry.ts'
+import { hasConsumers, memberCountOf } from './group-entry.ts'
 import type { GroupEntry } from './group-entry.ts'
 import type { AssignedPartitions } from './managed-group.ts'
+import { belongsTo } from './offset-table.ts'
 import type { TopicIndex } from './ports.ts'
 
 /**
@@ -17,51 +17,72 @@ import type { TopicIndex } from './ports.ts'
  */
 export type TopicUse = 'assigned' | 'not-assigned' | 'not-subscribed' | 'self-assigned' | 'unknown'
 
-/** The partitions of one topic in which a group has committed or that are assigned to a member; all of them if it is `not-assigned`. */
-export interface TopicProgress {
+export interface PartitionProgress {
+  readonly partition: number
+  /** Null if nothing is committed. */
+  offset: number | null
+  /** The time of the last commit, in Unix milliseconds. */
+  committedMs: number | null
+  /** The member to which it is assigned. All members of a streams group have the same, empty name. */
+  member: string | null
+}
+
+export interface TopicProgress extends Pick<GroupEntry, 'firstEnds' | 'changedMs'> {
   readonly groupId: string
   readonly topicId: TopicId
   readonly use: TopicUse
-  /** By partition; null if nothing is committed. */
-  readonly offsets: ReadonlyMap<number, number | null>
-  /** By partition: the time of the last commit, in Unix milliseconds. */
-  readonly committedMs: ReadonlyMap<number, number>
-  readonly beginnings: Pick<Beginnings, 'of'> | null
+  readonly members: number
+  /** All partitions of the topic. */
+  readonly partitions: readonly PartitionProgress[]
 }
 
-/** The records of a log that a group with this committed offset has yet to read. */
-export function recordsBehind(offset: number | null, log: { readonly logStartOffset: number; readonly highWatermark: number }): number {
-  return Math.max(0, log.highWatermark - Math.max(offset ?? 0, log.logStartOffset))
+/** The records of a log that a group at this offset has yet to read. */
+export function recordsBehind(offset: number, log: { readonly logStartOffset: number; readonly highWatermark: number }): number {
+  return Math.max(0, log.highWatermark - Math.max(offset, log.logStartOffset))
 }
 
-/** Assigned partitions by the id of their topic. A classic group can name partitions that do not exist; those are left out. */
-export function assignedPartitions(entry: GroupEntry, topics: TopicIndex): Map<TopicId, number[]> {
-  const found = new Map<TopicId, number[]>()
-  for (const { topic: name, partitions } of assignments(entry, topics)) {
+/** The topics in which a group has committed or has an assignment, and those that the leader of a classic group has left out. */
+export function* progressOf(entry: GroupEntry, topics: TopicIndex): Generator<TopicProgress, void> {
+  const { group, consumer, managed, firstEnds, changedMs } = entry
+  const found = new Map<TopicId, { name: string; use: TopicUse | null; partitions: PartitionProgress[] }>()
+  const topicOf = (name: string, { id, partitions: length }: { id: TopicId; partitions: number }) =>
+    found.getOrInsertComputed(id, () => {
+      const partitions = Array.from({ length }, (_, partition) => ({ partition, offset: null, committedMs: null, member: null }))
+      return { name, use: null, partitions }
+    })
+  for (const { topic: name, partitions, member = '' } of assignments(entry, topics)) {
     const topic = topics.resolve(name)
-    if (topic === undefined) continue
-    const all = found.getOrInsert(topic.id, [])
-    for (const partition of partitions) if (partition >= 0 && partition < topic.partitions) all.push(partition)
+    // A classic group can name partitions that do not exist.
+    for (const partition of partitions) {
+      if (topic === undefined || !(partition >= 0 && partition < topic.partitions)) continue
+      topicOf(name, topic).use = 'assigned'
+      topicOf(name, topic).partitions[partition]!.member = member
+    }
   }
-  return found
-}
-
-/** The topics that a member of a stable classic group subscribes to, and that its leader has left out. With all their partitions. */
-export function unassignedPartitions(
-  { group }: GroupEntry,
-  topics: TopicIndex,
-  assigned: ReadonlyMap<TopicId, readonly number[]>,
-): Map<TopicId, number[]> {
-  const found = new Map<TopicId, number[]>()
   for (const name of (group.phase === 'Stable' ? group.subscribedTopics : null) ?? []) {
     const topic = topics.resolve(name)
-    if (topic !== undefined && !assigned.get(topic.id)?.length) found.set(topic.id, [...Array(topic.partitions).keys()])
+    if (topic !== undefined) topicOf(name, topic).use ??= 'not-assigned'
   }
-  return found
+  for (const [name, offsets] of entry.offsets.topics()) {
+    const topic = topics.resolve(name)
+    for (const [partition, value] of offsets) {
+      // A negative offset stands for none.
+      if (topic === undefined || !belongsTo(value, topic.id) || value.offset < 0 || partition >= topic.partitions) continue
+      Object.assign(topicOf(name, topic).partitions[partition]!, { offset: value.offset, committedMs: value.commitTimestampMs })
+    }
+  }
+  for (const topicId of firstEnds.keys()) if (topics.byId(topicId) === undefined) firstEnds.delete(topicId)
+  const hasLeft = leftTopicsOf(entry)
+  const isSelfAssigned = group.protocolType === null && consumer === null && managed === null
+  const members = memberCountOf(entry)
+  for (const [topicId, { name, use, partitions }] of found) {
+    const otherwise = isSelfAssigned ? 'self-assigned' : hasLeft(name) ? 'not-subscribed' : 'unknown'
+    yield { groupId: group.id, topicId, use: use ?? otherwise, members, partitions, firstEnds, changedMs }
+  }
 }
 
 /** Returns a test for whether the group has members, and none of them subscribes to a topic. */
-export function leftTopicsOf({ group, consumer, managed }: GroupEntry): (topic: string) => boolean {
+function leftTopicsOf({ group, consumer, managed }: GroupEntry): (topic: string) => boolean {
   if (managed !== null) return topic => managed.memberCount > 0 && !managed.subscribesTo(topic)
   if (hasConsumers(consumer)) return topic => !subscribesTo(consumer, topic)
   if (group.members.size === 0) return () => false
@@ -71,9 +92,10 @@ export function leftTopicsOf({ group, consumer, managed }: GroupEntry): (topic: 
   return topic => subscribed?.has(topic) === false
 }
 
-function* assignments({ group, consumer, managed }: GroupEntry, topics: TopicIndex): Generator<AssignedPartitions> {
+function* assignments({ group, consumer, managed }: GroupEntry, topics: TopicIndex): Generator<AssignedPartitions & { member?: string }> {
   yield* managed?.assigned?.() ?? []
-  for (const { position } of consumer?.members.values() ?? [])
-    for (const [id, partitions] of heldPartitions(position)) yield { topic: topics.byId(id)?.name ?? '', partitions }
-  if (group.protocolType === CONSUMER_PROTOCOL_TYPE) for (const { assignment } of group.members.values()) yield* assignedIn(assignment)
+  for (const [member, { position }] of consumer?.members ?? [])
+    for (const [id, partitions] of heldPartitions(position)) yield { topic: topics.byId(id)?.name ?? '', partitions, member }
+  if (group.protocolType !== CONSUMER_PROTOCOL_TYPE) return
+  for (const [member, { assignment }] of group.members) for (const one of assignedIn(assignment)) yield { ...one, member }
 }

@@ -2,10 +2,11 @@
 import type { TopicUse } from '../groups/progress.ts'
 import type { LagCause } from '../http/api/contract/groups.ts'
 import { partitionsText } from './partial-commits.ts'
+import { STALL_MS } from './position.ts'
 import type { Position } from './position.ts'
 
-/** The default of `max.poll.interval.ms`: a healthy consumer may work on one batch for so long. */
-export const STALL_MS = 300_000
+/** A stuck group keeps its cause for so long without a member. Kubernetes restarts a consumer that keeps crashing within five minutes. */
+const ABSENT_MS = 600_000
 /** The default of `transaction.timeout.ms`. */
 const TRANSACTION_MS = 60_000
 
@@ -13,6 +14,8 @@ export interface Situation {
   readonly topic: string
   /** Null if it is not known. */
   readonly members: number | null
+  /** The time since the group last had a member, or committed. */
+  readonly idleMs: number
   readonly use: TopicUse
   /** The group of a derived topic has no consumers to start, and its offsets cannot be changed. Its halts have their own reports. */
   readonly isDerived: boolean
@@ -25,21 +28,20 @@ export interface Situation {
 export type Cause = LagCause & { readonly isFault: boolean }
 
 /** Returns null if the group keeps up, or is merely slow. */
-export function causeOf({ topic, members, use, isDerived, positions, waiting }: Situation, nowMs: number): Cause | null {
+export function causeOf({ topic, members, idleMs, use, isDerived, positions, waiting }: Situation, nowMs: number): Cause | null {
   const longestFirst = positions.filter(one => one.isBehind).sort((a, b) => b.stalledMs(nowMs) - a.stalledMs(nowMs))
   const minutes = (one: Position): string => `${Math.floor(one.stalledMs(nowMs) / 60_000)} min`
   const where = (one: Position): string => `offset ${one.nextOffset} of partition ${one.partition} of ${topic} for ${minutes(one)}`
   const stalled = isDerived ? [] : longestFirst.filter(one => !one.isAtOpenTransaction && one.stalledMs(nowMs) >= STALL_MS)
-  const isUnread = ({ seen }: Position): boolean => seen.offset === null && !seen.isAssigned
-  const [hung, ...others] = stalled.filter(one => !isUnread(one))
-  const stuck = use === 'self-assigned' ? hung : stalled[0]
+  const isUnread = ({ seen }: Position): boolean => seen.offset === null && seen.member === null
+  const [hung, ...others] = stalled.filter(one => one.isStuck && (!isUnread(one) || (members === 0 && one.isCrashing)))
+  const [stuck] = stalled
   const unread = isDerived ? [] : longestFirst.filter(isUnread)
   const inUnread = `${unread.reduce((sum, { seen }) => sum + seen.records, 0)} records in ${partitionsText(unread.map(one => one.partition).sort((a, b) => a - b))} of ${topic}`
   const records = positions.reduce((sum, { seen }) => sum + seen.records, 0)
   if (longestFirst.length > 0 && use === 'not-subscribed') {
     const message = `The group has committed offsets for ${topic}, but none of its members subscribes to that topic.`
-    const advice =
-      'If the group no longer uses the topic, no action is needed, because these offsets will expire. Otherwise start its consumers.'
+    const advice = 'If the group no longer uses the topic, no action is needed. Otherwise start its consumers.'
     return { kind: 'not-subscribed', topic, message, advice, isFault: false }
   }
   if (longestFirst.length > 0 && use === 'not-assigned') {
@@ -52,13 +54,14 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
   const hasStoodStill = positions.every(({ movedMs }) => nowMs - movedMs >= STALL_MS)
   const hasCommit = positions.some(({ seen }) => seen.offset !== null)
   // Consumers that assign their partitions themselves are no members, but their offsets move.
-  if (stuck !== undefined && members === 0 && hasStoodStill) {
+  const isCrashing = hung !== undefined && use !== 'self-assigned' && idleMs < ABSENT_MS
+  if (stuck !== undefined && members === 0 && hasStoodStill && !isCrashing) {
     const message = `The group has no members, and records in ${topic} have been waiting for ${minutes(stuck)}.`
     const advice =
       'Start its consumers, unless they only run occasionally. If the group is no longer needed, delete it with bayou groups delete.'
     return { kind: 'no-member', topic, message, advice, isFault: false }
   }
-  if (hung !== undefined && hasCommit) {
+  if (hung !== undefined && (hasCommit || hung.isCrashing)) {
     const message = `The group has been stuck at ${where(hung)}.${others.length > 0 ? ` In total, ${others.length + 1} partitions are stuck.` : ''}`
     const advice =
       'Check the log of the consumer that is assigned this partition, and restart it if it is hung. To skip a record that it cannot process, stop the ' +
@@ -92,7 +95,11 @@ export function causeOf({ topic, members, use, isDerived, positions, waiting }: 
       isFault: false,
     }
   }
-  if (!hasCommit && hasStoodStill && records > 0) {
+  if (
+    !hasCommit &&
+    hasStoodStill &&
+    (records > 0 || positions.some(one => one.isCrashing && one.seen.highWatermark > one.seen.logStartOffset))
+  ) {
     const message = `The group has not committed any offsets for ${topic}, so its position is unknown.`
     const advice =
       'This is normal if its consumers never commit, or are waiting at the end of the topic. Otherwise check their logs: they may be failing on their first record.'

@@ -6,8 +6,6 @@ import type { TimedOffset } from '../../storage/parquet/time-query.ts'
 import { isOwnDataFile } from '../../storage/paths.ts'
 import { PacedTasks } from '../../storage/tasks/paced-tasks.ts'
 import type { TopicId } from '../../storage/types.ts'
-import { startReadsOf } from '../groups/start-reads.ts'
-import type { StartReads, WatchId } from '../groups/ports.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Topics } from '../topics/topics.ts'
 
@@ -19,7 +17,7 @@ const SEARCHES_AT_ONCE = 16
 const LATE_MS_MIN = 3_600_000
 
 /** Without an offset, the record is not searched. */
-export type Question = readonly [topicId: TopicId, partition: number, fromOffset: number | null, watch?: WatchId]
+export type Question = readonly [topicId: TopicId, partition: number, fromOffset: number | null]
 
 export interface Answer {
   /** Where the first open transaction begins; null if there is none. */
@@ -28,8 +26,6 @@ export interface Answer {
   readonly next?: TimedOffset | 'none' | 'failed'
   /** How long after the timestamp of `next` its retention began to count, as for loaded history. */
   readonly lateMs?: number
-  /** Only with a watch in the question. A broker of 0.10.0 does not send it. */
-  readonly startReads?: StartReads
 }
 
 export interface RecordTimesDeps {
@@ -51,25 +47,24 @@ export class RecordTimes {
   }
 
   /** The first questions get the searches that are left. The answer is null for a partition that this broker does not lead. */
-  answer(questions: readonly Question[]): Promise<(Answer | null)[]> {
+  answer(questions: readonly Question[], mayUseStore = true): Promise<(Answer | null)[]> {
     const tasks = new PacedTasks(this.#deps.clock, SEARCHES_AT_ONCE)
     const answers = new Map<string, Promise<Answer | null>>()
     return Promise.all(
       questions.map(question => {
-        return answers.getOrInsertComputed(question.join(), () => tasks.run(() => this.#answer(question)))
+        return answers.getOrInsertComputed(question.join(), () => tasks.run(() => this.#answer(question, mayUseStore)))
       }),
     )
   }
 
-  async #answer([topicId, partition, fromOffset, watch]: Question): Promise<Answer | null> {
+  async #answer([topicId, partition, fromOffset]: Question, mayUseStore: boolean): Promise<Answer | null> {
     const log = this.#deps.topics.partition(topicId, partition)
     if (log === null) return null
     const openOffset = log.lastStableOffset < log.highWatermark ? log.lastStableOffset : null
-    if (watch !== undefined) return { openOffset, startReads: startReadsOf(log, watch, this.#deps.clock) }
     // A mirror may not have copied the record yet.
     if (fromOffset === null || fromOffset >= log.highWatermark) return { openOffset }
     try {
-      const search = log.firstRecordFrom?.(fromOffset, () => this.#takeSearch())
+      const search = log.firstRecordFrom?.(fromOffset, () => mayUseStore && this.#takeSearch())
       if (!search) return { openOffset }
       const next = await search
       if (next === null) return { openOffset, next: 'none' }

@@ -12,6 +12,7 @@ import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../topics/
 import { savesWrites } from '../cost/saving.ts'
 import { GroupCoordinator } from '../groups/coordinator.ts'
 import type { LeadershipCheck } from '../groups/ports.ts'
+import { boundsOfTopics } from '../lag/topic-bounds.ts'
 import { SessionClock } from '../internal-topics/session-clock.ts'
 import type { InternalPartitions } from '../internal-topics/partitions.ts'
 import { snapshotsIn } from '../internal-topics/snapshot-store.ts'
@@ -19,13 +20,11 @@ import { ShareCoordinator } from '../share/coordinator.ts'
 import { leaderWrite, openDeadLetterTopic } from '../share/dead-letter-topics.ts'
 import { ShareLeader } from '../share/leader.ts'
 import { LetterReminders } from '../share/letter-reminders.ts'
-import { LogBounds } from '../share/log-bounds.ts'
 import { logStartsOf } from '../share/log-starts.ts'
 import type { DeliveryOptions } from '../share/ports.ts'
 import { remoteLeaderOf } from '../share/topic-leaders.ts'
 import { TransactionCoordinator } from '../transactions/coordinator.ts'
 import { clusterTargets } from '../transactions/remote-markers.ts'
-import { startReadsFrom } from './open-lags.ts'
 
 type Services =
   | 'config'
@@ -116,12 +115,8 @@ function newCoordinators(
     },
     logs: {
       startsOf: places => logStartsOf(deps, places),
-      startReadsOf: startReadsFrom(deps),
-      async boundsOf(topicIds) {
-        const bounds = new LogBounds(deps, 'in memory')
-        await bounds.load(topicIds)
-        return bounds
-      },
+      boundsOf: topicIds => boundsOfTopics(deps, topicIds, 'in memory'),
+      endsOf: topicIds => boundsOfTopics(deps, topicIds, 'current'),
     },
     ownConfig: (groupId, name) => resourceConfigs.value('group', groupId, name),
     groupConfig,

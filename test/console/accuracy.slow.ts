@@ -61,7 +61,7 @@ describe('the console of three brokers', needsBrowser, () => {
     await sees(page, 'skip 750.')
   })
 
-  test('old records are no lag of a group that began at the end, but of one that is paused at the start', async t => {
+  test('without a commit, the lag is at least the records that have arrived since the group got the partition', async t => {
     await fill('archive', 2, [...many(30, 0), ...many(20, 1)])
     await fill('backlog', 1, many(7))
     const kafka = new Kafka({ brokers: [cluster.brokers[1]!.address], logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
@@ -73,10 +73,11 @@ describe('the console of three brokers', needsBrowser, () => {
       await consumer.run({ eachMessage: async () => {} })
     }
     const page = await visit(t, 'groups/of-archive')
-    await sees(page.locator('.stat', { hasText: /^Lag.*Unconsumed records/ }), /^0$/)
+    await sees(page.locator('.stat', { hasText: /^Lag.*Unconsumed records/ }), /^at least 0$/)
     assert.equal(await page.locator('.notice').count(), 0)
+    await produce('backlog', many(3))
     await page.goto(`${url}/#/groups/of-backlog`)
-    await sees(page.locator('.stat', { hasText: 'with no committed offset' }), /^7$/)
+    await sees(page.locator('.stat', { hasText: 'with no committed offset' }), /^at least 3$/)
   })
 
   test('a reset sets the offsets of its preview, or shows a new one', async t => {
@@ -85,7 +86,7 @@ describe('the console of three brokers', needsBrowser, () => {
     const page = await visit(t, 'groups/workers')
     await button(page, 'Reset offsets').click()
     await field(page, 'Reset to').selectOption('latest')
-    await sees(page, 'skip 130.')
+    await sees(page, 'skip 80.')
     await api.call('POST /groups/:group/reset', { group: 'workers', topic: 'jobs', to: 'earliest' })
     await button(page.locator('.dialog'), 'Reset offsets').click()
     await sees(page.getByRole('alert'), 'Nothing was reset')

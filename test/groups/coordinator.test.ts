@@ -433,7 +433,7 @@ test('a commit behind a deletion counts', async () => {
   assert.equal(await world.offset('g'), 6)
 })
 
-test('offsets expire when the group has been empty for the retention time, simple ones since their commit', async () => {
+test('offsets without a next record expire when the group has been empty for the retention time, simple ones since their commit', async () => {
   const world = new World()
   world.groups.start()
   const { memberId, generation } = await world.settle('used', { sessionTimeoutMs: 1_800_000 })
@@ -454,6 +454,41 @@ test('offsets expire when the group has been empty for the retention time, simpl
   world.restart()
   assert.equal(await world.offset('used'), -1)
   assert.equal((await world.groups.descriptions.list([], [])).groups.length, 0)
+})
+
+test('an offset stays while its topic has the next record or will get it, and for a while after that record is deleted', async () => {
+  const world = new World()
+  world.bounds = { logStartOffset: 0, highWatermark: 9 }
+  world.groups.start()
+  await world.commit('paused', 5)
+  await world.commit('at-end', 9)
+  const offsets = async () => [await world.offset('paused'), await world.offset('at-end')]
+  await world.env.advance(3 * HOUR_MS)
+  assert.deepEqual(await offsets(), [5, 9])
+  world.bounds = null
+  await world.env.advance(2 * HOUR_MS)
+  assert.deepEqual(await offsets(), [5, 9], 'the leader does not answer')
+  world.bounds = { logStartOffset: 6, highWatermark: 9 }
+  await world.env.advance(HOUR_MS / 2)
+  assert.deepEqual(await offsets(), [5, 9], 'the loss is still reported')
+  await world.env.advance(HOUR_MS)
+  assert.deepEqual(await offsets(), [-1, 9])
+  assert.equal((await world.groups.descriptions.list([], [])).groups.length, 1)
+  assert.deepEqual(world.warnings, [])
+})
+
+test('idle groups take a quarter of group.state.bytes at most, and the oldest go first', async () => {
+  const world = new World({ config: { 'group.state.bytes': 40_000 } })
+  world.bounds = { logStartOffset: 0, highWatermark: 9 }
+  world.groups.start()
+  for (let at = 0; at < 10; at++) {
+    await world.commit(`g${at}`, 5)
+    await world.env.advance(1000)
+  }
+  await world.env.advance(2 * HOUR_MS)
+  const { groups } = await world.groups.descriptions.list([], [])
+  assert.deepEqual(groups.map(({ groupId }) => groupId).toSorted(), ['g5', 'g6', 'g7', 'g8', 'g9'])
+  assert.match(world.warnings.join(), /offsets of idle groups take too much memory/)
 })
 
 test('offsets of topics that a live group no longer reads expire, those that it reads stay', async () => {

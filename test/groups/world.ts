@@ -232,7 +232,7 @@ export class World {
       },
       logs: {
         startsOf: async places => new Map(this.bounds === null ? [] : places.map(place => [place, this.bounds!.logStartOffset])),
-        startReadsOf: async () => new Map(),
+        endsOf: async () => ({ of: () => this.bounds }),
         boundsOf: async () => ({ of: () => this.bounds }),
       },
       groupConfig: (groupId, name) => this.own.get(`${groupId} ${name}`) ?? groupConfigOf(name, {}, defaultConfig()),

@@ -10,7 +10,6 @@ import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { DeleteRecords } from '../../protocol/messages/21-delete-records.ts'
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
-import { Position } from '../../src/lag/position.ts'
 import { RecordTimes, SEARCHES_SAVED_MAX, SEARCH_EVERY_MS } from '../../src/lag/record-times.ts'
 import type { Question } from '../../src/lag/record-times.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
@@ -82,7 +81,7 @@ test('lag has an age and a cause', async t => {
     assert.deepEqual([series.get('members{group="gone"}'), series.get('members{group="stuck"}')], [0, 1])
     assert.deepEqual(
       ['records', 'seconds'].map(unit => series.get(`lag_${unit}{group="marker",topic="ended"}`)),
-      [1, 0],
+      [0, 0],
     )
     const api = httpClient({ url: `http://127.0.0.1:${second.addresses.http!.port}` })
     const kinds = { gone: 'no-member', stuck: 'stuck-partition', slow: 'waiting-for-commits', blocked: 'open-transaction', marker: '' }
@@ -154,12 +153,13 @@ test('lag has an age and a cause', async t => {
     const derived = async (metric: string) => [...(await scrape())].find(([name]) => name.startsWith(`${metric}{group="__derived.`))
     await eventually('its commit', () => derived('lag_records'))
     await api.call('POST /derived-topics/:topic/pause', { topic: 'copy' })
-    t.mock.method(Position.prototype, 'stalledMs', () => 600_000)
     const isBehind = async (): Promise<boolean> => {
       await produceOk(toSecond, { name: 'ended' }, batchOf(['late']))
       return ((await derived('lag_seconds'))?.[1] ?? 0) > 0
     }
     await eventually('its lag', isBehind, 30_000)
+    t.mock.method(clock, 'now', () => Date.now() + 600_000)
+    await eventually('ten minutes of lag', async () => (await derived('lag_seconds'))![1] >= 600, 30_000)
     assert.equal(await derived('lag_cause'), undefined)
     await api.call('DELETE /derived-topics/:topic', { topic: 'copy' })
     await produceOk(toSecond, { name: 'ended' }, batchOf(['later']))

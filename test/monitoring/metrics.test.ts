@@ -80,7 +80,7 @@ test('the coordinator alone shows the lag in a topic with two leaders, also afte
   await cluster.move(internalBundle, first)
 })
 
-test('partitions without a commit count from their start, assigned or not, in the metric and in the API', async () => {
+test('partitions without a commit count from their assignment, or from their start if no member got them, in the metric and in the API', async () => {
   const [name, classic, consumer] = [freshName(), freshName('group'), freshName('group')]
   await cluster.createTopic(name, second, 3)
   for (const [partition, count] of [10, 200, 3000].entries()) await produceOk(toSecond, { name }, records(count), { partition })
@@ -97,14 +97,17 @@ test('partitions without a commit count from their start, assigned or not, in th
     const reply = await toFirst.send(ConsumerGroupHeartbeat, 1, { ...member, subscribedTopicNames: [name] })
     return reply.assignment?.topicPartitions.length === 1
   })
+  await showsLag(classic, [lag(0, classic, name, 7 + 3000)])
+  await showsLag(consumer, [lag(0, consumer, name, 0)])
+  await produceOk(toSecond, { name }, records(20), { partition: 1 })
   for (const [group, expected] of [
-    [classic, 7 + 150 + 3000],
-    [consumer, 10 + 150 + 3000],
+    [classic, 7 + 20 + 3000],
+    [consumer, 20],
   ] as const) {
     await showsLag(group, [lag(0, group, name, expected)])
     const response = await fetch(`http://127.0.0.1:${first.addresses.http!.port}/api/v1/groups/${group}`)
-    const detail = (await response.json()) as { lag: number; lagSeconds: number }
-    assert.deepEqual([detail.lag, detail.lagSeconds > 0], [expected, true])
+    const detail = (await response.json()) as { lag: number; lagSeconds: number; isAtLeast: boolean }
+    assert.deepEqual([detail.lag, detail.isAtLeast, detail.lagSeconds > 0], [expected, true, true])
   }
   await toFirst.send(DeleteTopics, 4, { topicNames: [name], timeoutMs: 30_000 })
   await shows(`topic="${name}"`, [])

@@ -2,10 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, mock, test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
-import { Fetch } from '../../protocol/messages/01-fetch.ts'
-import { ListOffsets } from '../../protocol/messages/02-list-offsets.ts'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
-import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
 import { SyncGroup } from '../../protocol/messages/14-sync-group.ts'
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
@@ -44,10 +41,10 @@ function commit(groupId: string, name: string, committedOffset: number) {
   )
 }
 
-function subscribe(groupId: string, topic: string) {
+function subscribe(groupId: string, topic: string, memberId = 'one') {
   const member = {
     groupId,
-    memberId: 'one',
+    memberId,
     memberEpoch: 0,
     rebalanceTimeoutMs: 600_000,
     topicPartitions: [],
@@ -154,7 +151,7 @@ test('a subscribed topic that the leader assigns to nobody has lag, and that cau
   }
   const { memberId } = await join('orders')
   const second = join('refunds', '', await broker.connect())
-  await eventually('two members', async () => broker.services.groups.offsets.memberCounts().get(groupId) === 2)
+  await eventually('two members', async () => broker.services.groups.offsets.memberCountOf(groupId) === 2)
   const [{ generationId }] = await Promise.all([join('orders', memberId), second])
   assert.equal((await shown(groupId, 'refunds')).cause, undefined)
   const assignments = [{ memberId, assignment: encodeAssignment(0, [{ topic: 'orders', partitions: [0] }]) }]
@@ -206,7 +203,7 @@ test('loaded history nears its retention by its arrival, not by its timestamps',
   assert.equal(Number((await shown('loader', 'history')).ratio).toFixed(2), '0.86')
 })
 
-test('partitions without a commit count from where kafkajs began, in the metrics, the API and the command line', async t => {
+test('partitions without a commit count the records since the group got them, in the metrics, the API and the command line', async t => {
   aheadMs = 0
   await cluster.createTopic('parcels', broker, 2)
   for (const partition of [0, 1]) await write('parcels', DAY_MS, partition)
@@ -227,8 +224,10 @@ test('partitions without a commit count from where kafkajs began, in the metrics
   const both = async (group: string, topic: string) => [await lagOf(group), Number((await shown(group, topic)).records)]
   await eventually('no lag of old records', async () => (await lagOf('at-end')) === 0)
   assert.deepEqual(await both('at-end', 'parcels'), [0, 0])
-  assert.deepEqual(await both('hung', 'poison'), [2, 2])
+  assert.deepEqual(await both('hung', 'poison'), [0, 0])
+  await write('later')
   assert.deepEqual(await both('paused', 'later'), [2, 2])
+  for (const group of ['at-end', 'hung', 'paused']) assert.equal((await api.call('GET /groups/:group', { group })).isAtLeast, true)
 
   await write('parcels')
   await eventually('a commit', async () => (await api.call('GET /groups/:group', { group: 'at-end' })).partitions[0]!.offset === 4)
@@ -242,88 +241,37 @@ test('partitions without a commit count from where kafkajs began, in the metrics
   await atEnd.disconnect()
   await write('parcels', 0, 1)
   assert.deepEqual(await both('at-end', 'parcels'), [4, 4])
-  assert.match((await bayou({ BAYOU_BROKER: broker.address }, 'groups describe at-end')).out, /^Lag +4$/m)
+  assert.match((await bayou({ BAYOU_BROKER: broker.address }, 'groups describe at-end')).out, /^Lag +at least 4$/m)
 })
 
-test('other clients of a partition do not change where a group began, and hide no record if they share its client id', async t => {
-  const kafkaOf = (clientId = 'kafkajs') => new Kafka({ clientId, brokers: [broker.address], logLevel: logLevel.NOTHING })
-  async function consume(groupId: string, topic: string, how: 'at end' | 'at start' | 'paused' | 'seeks', clientId?: string) {
-    const consumer = kafkaOf(clientId).consumer({ groupId, maxWaitTimeInMs: 300 })
-    t.after(() => consumer.disconnect())
-    await consumer.subscribe({ topic, fromBeginning: how === 'at start' || how === 'paused' })
-    if (how === 'paused') consumer.on(consumer.events.GROUP_JOIN, () => consumer.pause([{ topic }]))
-    await consumer.run({ autoCommit: false, eachMessage: async () => {} })
-    if (how === 'seeks') consumer.seek({ topic, partition: 0, offset: '0' })
-  }
-  for (const name of ['monitored', 'mixed', 'replayed', 'sought']) await topicWithOldRecords(name)
-  const monitor = kafkaOf().admin()
-  t.after(() => monitor.disconnect())
-  await monitor.connect()
-  await Promise.all([
-    consume('paused-monitored', 'monitored', 'paused'),
-    consume('paused-beside-end', 'mixed', 'paused'),
-    consume('start-beside-end', 'replayed', 'at start', 'replay'),
-    consume('seeks-start', 'sought', 'seeks'),
-  ])
-  await Promise.all([
-    consume('end-monitored', 'monitored', 'at end'),
-    consume('end-beside-paused', 'mixed', 'at end'),
-    consume('end-beside-start', 'replayed', 'at end'),
-  ])
-  await consume('second-start', 'replayed', 'at start', 'replay')
-  await monitor.fetchTopicOffsets('monitored')
-  const lagsOf = (...groups: string[]) => Promise.all(groups.map(async group => (await api.call('GET /groups/:group', { group })).lag))
-  for (const group of ['end-monitored', 'end-beside-paused', 'end-beside-start'])
-    await eventually(`no lag of ${group}`, async () => (await lagsOf(group))[0] === 0)
-  assert.deepEqual(await lagsOf('paused-monitored', 'paused-beside-end', 'start-beside-end', 'seeks-start'), [2, 2, 2, 2])
-})
-
-test('a consumer that assigns itself one partition raises no alert for the others', async () => {
+test('a group that never had members has lag only where it has committed', async () => {
   await cluster.createTopic('shared', broker, 2)
   for (const offset of [2, 4]) {
     aheadMs += 600_000
     for (const partition of [0, 1]) await write('shared', 0, partition)
     await commit('own-choice', 'shared', offset)
-    const { records, cause, severity } = await shown('own-choice', 'shared')
-    assert.deepEqual([records, cause, severity], [String(offset), 'no-commit', 'info'])
+    const { records, cause } = await shown('own-choice', 'shared')
+    assert.deepEqual([records, cause], ['0', undefined])
   }
-  aheadMs += 600_000
-  assert.equal((await shown('own-choice', 'shared')).cause, 'no-commit', 'its own partition is quiet')
+  const { lag, isAtLeast, partitions } = await api.call('GET /groups/:group', { group: 'own-choice' })
+  assert.deepEqual([lag, isAtLeast, partitions.map(one => one.lag)], [0, undefined, [0, null]])
   await write('shared')
   aheadMs += 600_000
   assert.equal((await shown('own-choice', 'shared')).cause, 'no-member')
 })
 
-test('a group at the end is not stuck if a consumer with its client id reads the start during its rebalance', async () => {
+test('records that a restarted consumer may have skipped in a partition without a commit do not make it stuck', async () => {
   const [groupId, name] = ['tail', 'settings']
   await cluster.createTopic(name, broker, 2)
   for (const partition of [0, 1]) await write(name, DAY_MS, partition)
   await commit(groupId, name, 2)
-  const { memberEpoch } = await subscribe(groupId, name)
-  const askForOffsets = () =>
-    client.send(OffsetFetch, 9, { groups: [{ groupId, memberId: 'one', memberEpoch, topics: [{ name, partitionIndexes: [0, 1] }] }] })
-  const hasLag = (lag: number) =>
-    eventually(`a lag of ${lag}`, async () => (await api.call('GET /groups/:group', { group: groupId })).lag === lag)
-  await askForOffsets()
-  // As a client does that has a separate connection to its coordinator, and looks up both ends.
-  const toLeader = await broker.connect()
-  const fetchAt = (fetchOffset: number) =>
-    toLeader.send(Fetch, 12, {
-      maxWaitMs: 0,
-      minBytes: 0,
-      topics: [{ topic: name, partitions: [{ partition: 1, fetchOffset, partitionMaxBytes: 1000 }] }],
-    })
-  for (const timestamp of [-1, -2])
-    await toLeader.send(ListOffsets, 7, { replicaId: -1, topics: [{ name, partitions: [{ partitionIndex: 1, timestamp }] }] })
-  await fetchAt(2)
-  await hasLag(0)
+  await subscribe(groupId, name)
   assert.equal((await shown(groupId, name)).records, '0')
-
-  await askForOffsets()
-  await fetchAt(0)
-  await hasLag(2)
+  await client.send(ConsumerGroupHeartbeat, 1, { groupId, memberId: 'one', memberEpoch: -1 })
+  await write(name, 0, 1)
+  await subscribe(groupId, name, 'two')
   await shown(groupId, name)
   aheadMs += 600_000
-  const { cause, seconds } = await shown(groupId, name)
-  assert.deepEqual([cause, seconds], [undefined, '0'])
+  const { records, cause, seconds } = await shown(groupId, name)
+  assert.deepEqual([records, cause, seconds], ['2', undefined, '0'])
 })

@@ -239,7 +239,7 @@ groups:
           summary: A consumer group is lagging because it waits for its offset commits.
           description: 'Group {{ $labels.group }} is lagging on topic {{ $labels.topic }}. Make it commit less often; bayou groups describe GROUP shows which client setting to change. Alternatively, if you can accept losing the last second of commits in a broker crash, run kafka-configs.sh --bootstrap-server BROKER --group GROUP --alter --add-config bayou.commit.durability=buffered'
 
-      # A group is in use if it is a service, as above, or has been active in three different hours. Offsets expire after seven days.
+      # A group is in use if it is a service, as above, or has been active in three different hours of the last eight days.
       - alert: BayouGroupNearRetention
         expr: |
           max by (job, namespace, group, topic) (bayou_group_lag_retention_ratio{job="bayou"}) > 0.8

@@ -4,7 +4,6 @@ import type { Overview } from '../../http/api/contract/cluster.ts'
 import { httpClient } from '../../http/api/contract/http-client.ts'
 import type { Reply } from '../../http/api/contract/http-client.ts'
 import type { Api, Input, Output, RouteKey } from '../../http/api/contract/routes.ts'
-import type { LagCause } from '../../http/api/contract/groups.ts'
 import type { FollowEvent } from '../../http/api/kafka/follow.ts'
 import type { OutgoingRecord } from '../../http/api/kafka/produce.ts'
 import { bytesOf, jsonOf, withContent } from '../../http/api/kafka/record-json.ts'
@@ -22,13 +21,16 @@ const PRODUCE = 'POST /topics/:topic/records'
 export type FollowInput = Omit<Input<typeof FOLLOW>, 'truncate'>
 
 /** Runs one operation at a time. */
+/** A firewall may silently drop connections to the HTTP port. */
+const PREFERRED_MS = 10_000
+
 export interface Client extends Api, Disposable {
   /**
    * Returns the cluster's overview. Null if no HTTP port is configured, or if the request fails there and the Kafka port may still work.
    */
   overview(): Promise<Overview | null>
-  /** Why a group is behind, which only the HTTP port tells. Undefined if there is none, or if the request fails there. */
-  lagCauses(group: string): Promise<LagCause[] | undefined>
+  /** Calls a route that both ports serve, but of which the HTTP port knows more. The Kafka port is used if the request fails there. */
+  callPreferringHttp: Api['call']
   /** These two routes, with bytes in place of JSON. Over the Kafka port the bytes are never converted. */
   follow(input: FollowInput, signal: AbortSignal): AsyncGenerator<FollowEvent<Buffer>>
   produce(topic: string, records: readonly OutgoingRecord[]): Promise<Output<typeof PRODUCE>>
@@ -76,11 +78,13 @@ export function clientOf(target: Target): Client {
         throw error
       }
     },
-    async lagCauses(group) {
+    async callPreferringHttp(key, input) {
+      if (overKafka === null || http === null) return await (overKafka ?? httpClient(overHttp())).call(key, input)
       try {
-        return (await httpClient(overHttp()).call('GET /groups/:group', { group })).causes
+        return await httpClient(http).call(key, input, AbortSignal.timeout(PREFERRED_MS))
       } catch (error) {
-        if (error instanceof ApiError) return undefined
+        if (error instanceof ApiError || ['AbortError', 'TimeoutError'].includes((error as Error).name))
+          return await overKafka.call(key, input)
         throw error
       }
     },

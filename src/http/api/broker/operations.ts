@@ -20,6 +20,7 @@ import type { BrokerContext } from './context.ts'
 import { deletedTopicOperations } from './deleted-topics.ts'
 import { findingsOf } from './doctor.ts'
 import { erasureOperations } from './erasures.ts'
+import { groupLagOperations } from './group-lag.ts'
 import { ratesOver } from './history.ts'
 import { linkOperations } from './links.ts'
 import { overviewOf } from './overview.ts'
@@ -38,6 +39,7 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
   ...kafkaOperations,
   ...deletedTopicOperations,
   ...erasureOperations,
+  ...groupLagOperations,
   ...linkOperations,
   ...tableOperations,
   ...schemaOperations,
@@ -54,20 +56,6 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
     // Free the slot after `PAGE_TURN_MS` at the latest: a read that waits for a leader or a quota must not hold up the others.
     if (hasEntered) void within(context.clock, PAGE_TURN_MS, page).then(() => pages.leave(caller.holder))
     return await page
-  },
-
-  async 'GET /groups/:group'(input, context) {
-    const detail = await kafkaOperations['GET /groups/:group'](input, context)
-    // Members with different subscriptions can leave a topic unassigned, and then the detail does not list it.
-    const answers = detail.lag === 0 && detail.members.length < 2 ? [] : await askAll(context.parts, 'lagCauses', input.group)
-    // A lag is known only in the topics that the caller may describe.
-    const behind = new Set(detail.partitions.filter(({ lag }) => (lag ?? 0) > 0).map(({ topic }) => topic))
-    const causes = answers
-      .flatMap(({ report }) => report ?? [])
-      .filter(({ kind, topic: name }) =>
-        kind === 'not-assigned' ? context.caller.may({ operation: 'DESCRIBE', type: 'TOPIC', name }) : behind.has(name),
-      )
-    return causes.length === 0 && answers.some(({ report }) => report === null) ? detail : { ...detail, causes }
   },
 
   'POST /topic-summaries': summarizeTopics,

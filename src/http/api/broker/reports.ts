@@ -59,8 +59,9 @@ const reports = {
   transactions: transactionsReport,
   derived: async ({ derivedProblems }: AdminParts) => derivedProblems(),
   recordTimes: ({ recordTimes }: AdminParts, questions: string) => recordTimes.answer(JSON.parse(questions) as Question[]),
-  lagCauses: async ({ groupLags }: AdminParts, id: string) =>
-    (await groupLags.current(LAG_WAIT_MS)).flatMap(({ group, cause }) => (group === id && cause !== null ? [cause] : [])),
+  recordTimesInMemory: ({ recordTimes }: AdminParts, questions: string) => recordTimes.answer(JSON.parse(questions) as Question[], false),
+  groupLag: ({ groupLags }: AdminParts, id: string) => groupLags.ofGroup(id, LAG_WAIT_MS),
+  emptyLags: ({ groupLags }: AdminParts) => groupLags.empty(LAG_WAIT_MS),
   derivedNotes: async ({ derivedNotes }: AdminParts) => derivedNotes(),
   link: ({ broker }: AdminParts, name: string) => broker.links.report(name),
   linkSync: ({ broker }: AdminParts, name: string) => broker.links.sync(name),

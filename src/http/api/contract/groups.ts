@@ -14,6 +14,10 @@ const groupSummary = z.object({
   members: z.int(),
   topics: z.array(z.string()).describe('Topics for which the group has committed offsets or assignments.'),
   lag: z.int().nullable().describe('Total lag in records across all partitions. Null if it is unknown for every partition.'),
+  isAtLeast: z
+    .boolean()
+    .optional()
+    .describe('True if the lag may be larger, because a partition without a commit has records from before the group got it.'),
 })
 export type GroupSummary = z.infer<typeof groupSummary>
 
@@ -35,12 +39,14 @@ const partitionLag = z.object({
   lag: z
     .int()
     .nullable()
-    .describe('End offset minus the committed offset. Without a commit, the records since the offset at which the group began.'),
+    .describe(
+      'End offset minus the committed offset, or 0 if no record is left between them. Without a commit, the records that have arrived since the group first got the partition; null if that is unknown, or the group never had members.',
+    ),
   lagSeconds: z
     .number()
     .nullable()
     .describe(
-      'Age of the oldest unconsumed record, in seconds. Null if the caller may not read the record, or if reading it takes too long.',
+      'Age of the oldest unconsumed record, in seconds. Null if the caller may not read the record, or if it has not been found yet.',
     ),
   member: z.string().nullable().describe('Id of a member to which the partition is assigned.'),
 })
@@ -55,6 +61,26 @@ const lagCause = z.object({
 })
 export type LagCause = z.infer<typeof lagCause>
 
+const lagTrend = z.object({
+  direction: z
+    .enum(['keeping-up', 'catching-up', 'steady', 'falling-behind'])
+    .nullable()
+    .describe('`steady` is a backlog that neither grows nor shrinks. Null if it is not known yet.'),
+  consumedPerSecond: z.number().nullable().describe('Offsets consumed per second, measured from commit to commit.'),
+  arrivedPerSecond: z.number().nullable().describe("Offsets produced to the group's partitions per second, in the last minute."),
+  secondsToCatchUp: z.number().nullable().describe('Estimated time until the lag is gone. Null unless the group is catching up.'),
+})
+export type LagTrend = z.infer<typeof lagTrend>
+
+const resetEffects = z.object({
+  repeated: z.int().describe('Records that the group will read again.'),
+  skipped: z.int().describe('Records that the group will skip.'),
+  isExact: z
+    .boolean()
+    .describe('False if the counts are upper bounds that include transaction markers and gaps, because the records were not all read.'),
+})
+export type ResetEffects = z.infer<typeof resetEffects>
+
 const groupDetail = groupSummary.extend({
   members: z.array(member),
   assignor: z.string(),
@@ -63,6 +89,13 @@ const groupDetail = groupSummary.extend({
     .array(lagCause)
     .optional()
     .describe('Why the group is lagging, with at most one cause per topic. Absent if a broker could not be queried.'),
+  trend: lagTrend.optional().describe('Whether the group is catching up. Absent if its coordinator could not be queried.'),
+  committedAt: z.number().nullable().optional().describe('Time of the last stored commit, in Unix milliseconds. Null if there is none.'),
+  deletedUnread: z.int().optional().describe('Records that were deleted before the group read them, as far as its coordinator has seen.'),
+  history: z
+    .array(z.object({ topic: z.string(), points: z.array(z.object({ time: z.number(), lag: z.int() })) }))
+    .optional()
+    .describe('The lag in each topic over the last 30 minutes, about every 15 seconds. It starts again when the coordinator changes.'),
   partitions: z.array(partitionLag),
   uncommitted: z
     .array(z.object({ topic: z.string(), partitions: z.array(partition) }))
@@ -121,10 +154,12 @@ export const groupRoutes = {
         )
         .describe('Position to reset to. An out-of-range offset is clamped to the start or end of the partition.'),
       preview: z.boolean().default(false).describe('Return the new offsets without applying them.'),
+      explain: z.boolean().default(false).describe('In a preview, also return `effects`. This reads records for a few seconds at most.'),
     }),
     output: z.object({
       isApplied: z.boolean(),
       isNew: z.boolean().describe('Whether the group did not exist, so that the reset creates it.'),
+      effects: resetEffects.optional().describe('Only with `preview` and `explain`.'),
       partitions: z.array(z.object({ topic: z.string(), partition, from: offset.nullable(), to: offset, lag: z.int() })),
     }),
   },

@@ -63,7 +63,7 @@ export async function offsetsOfGroups(context: Context, listed: readonly ListedG
 /** Share groups and derived topics do not begin at a commit. */
 const beginsAtCommit = ({ id, type }: ListedGroup): boolean => type !== 'share' && topicOfDerivedId(id) === null
 
-/** For each group, the partitions of the topics in which it has an offset or an assignment. `lagSeconds` is left null. */
+/** For each group, the partitions of the topics in which it has an offset or an assignment. `lagSeconds` is 0 or null. */
 export async function lagsOf(context: Context, groups: readonly DescribedGroup[], onlyTopic?: string): Promise<PartitionLag[][]> {
   const offsets = await offsetsOfGroups(context, groups)
   const namesOf = ({ id, members }: DescribedGroup): Set<string> => {
@@ -90,12 +90,13 @@ export async function lagsOf(context: Context, groups: readonly DescribedGroup[]
     if (beginsAtCommit(group)) for (const topic of namesOf(group)) places.get(topic)?.forEach(rowOf)
     const wanted = [...rows.values()].filter(({ topic }) => topic === (onlyTopic ?? topic))
     const unread = wanted.filter(({ offset, startOffset, endOffset }) => offset === null && startOffset !== endOffset)
-    const beginnings = await beginningsOf(context, group.id, beginsAtCommit(group) ? unread : [])
+    const firstEnds = await firstEndsOf(context, group.id, beginsAtCommit(group) ? unread : [])
     for (const row of wanted) {
       const found = bounds.get(keyOf(row))
       // Share groups get an offset at their first fetch, by default at the end.
-      if (found !== undefined && (row.offset !== null || group.type !== 'share'))
-        row.lag ??= found.end - within(found, row.offset ?? beginnings.get(keyOf(row)) ?? 0)
+      const from = row.offset ?? firstEnds.get(keyOf(row)) ?? (found?.start === found?.end && group.type !== 'share' ? 0 : null)
+      if (found !== undefined && from !== null) row.lag ??= found.end - within(found, from)
+      if (row.lag === 0) row.lagSeconds = 0
     }
     lags.push(wanted.toSorted((a, b) => compareText(a.topic, b.topic) || a.partition - b.partition))
     if (timeSlice.isOver) await timeSlice.next()
@@ -103,15 +104,16 @@ export async function lagsOf(context: Context, groups: readonly DescribedGroup[]
   return lags
 }
 
-/** By the key of each partition without a commit, the offset before which the group has no use for its records. */
-async function beginningsOf(context: Context, groupId: string, places: readonly Place[]): Promise<Map<string, number>> {
+/** By the key of each partition without a commit, the offset from which its lag counts, if the coordinator knows one. */
+export async function firstEndsOf(context: Context, groupId: string, places: readonly Place[]): Promise<Map<string, number>> {
   const found = new Map<string, number>()
   for (const some of inChunks(places, PARTITIONS_PER_REQUEST)) {
     const topics = byTopic(some, ({ partition }) => partition).map(({ name, partitions }) => ({ name, partitionIndexes: partitions }))
     const [group] = (await ask(context, OffsetFetch, 9, { groups: [{ groupId, topics }] })).groups
     for (const { name: topic, partitions } of group!.topics)
       for (const { partitionIndex: partition, committedOffset, metadata } of partitions)
-        found.set(keyOf({ topic, partition }), committedOffset < 0 ? Number(metadata) || 0 : committedOffset)
+        if (committedOffset >= 0 || metadata)
+          found.set(keyOf({ topic, partition }), committedOffset < 0 ? Number(metadata) : committedOffset)
   }
   return found
 }
@@ -126,11 +128,10 @@ export function uncommittedOf(group: DescribedGroup, rows: readonly PartitionLag
   })
 }
 
-/** Sets `lagSeconds` in the rows whose topic the caller may read. */
+/** Reads the next record of the rows whose topic the caller may read, for `lagSeconds`. If only markers are left, the lag becomes 0. */
 export async function addAges(context: Context, rows: readonly PartitionLag[]): Promise<void> {
   const { clock } = context
   const untilMs = clock.monotonic() + AGES_MS
-  for (const row of rows) if (row.lag === 0) row.lagSeconds = 0
   const behind = Map.groupBy(
     rows.filter(({ lag, endOffset }) => lag !== null && lag > 0 && endOffset !== null),
     ({ topic }) => topic,
@@ -155,9 +156,9 @@ export async function addAges(context: Context, rows: readonly PartitionLag[]): 
       })
     }
     for (const [{ from, to }, row] of byRange) {
-      // If the range had no record, only transaction markers are left, and the age is 0.
-      const timestamp = timestamps.get(row) ?? Infinity
-      if (from >= to && timestamp >= 0) row.lagSeconds = Math.max(0, clock.now() - timestamp) / 1000
+      const timestamp = timestamps.get(row)
+      if (timestamp === undefined && from >= to) row.lag = row.lagSeconds = 0
+      if (timestamp !== undefined && timestamp >= 0) row.lagSeconds = Math.max(0, clock.now() - timestamp) / 1000
     }
   }
 }

@@ -7,35 +7,33 @@ import { AlterShareGroupOffsets } from '../../../../protocol/messages/91-alter-s
 import { DeleteShareGroupOffsets } from '../../../../protocol/messages/92-delete-share-group-offsets.ts'
 import { ask, check, failure, inChunks } from '../../../calls/calls.ts'
 import { ApiError } from '../contract/api-error.ts'
-import type { GroupSummary, PartitionLag, groupRoutes } from '../contract/groups.ts'
+import type { GroupDetail, GroupSummary, PartitionLag, groupRoutes } from '../contract/groups.ts'
 import type { Checked, Output } from '../contract/routes.ts'
 import { compareText, invalid } from './calls.ts'
 import type { Context, Operations } from './calls.ts'
-import { PARTITIONS_PER_REQUEST, addAges, lagsOf, offsetsOfGroups, uncommittedOf } from './group-lag.ts'
+import { PARTITIONS_PER_REQUEST, addAges, firstEndsOf, lagsOf, offsetsOfGroups, uncommittedOf } from './group-lag.ts'
 import { describeGroups, findGroup, listGroups } from './group-members.ts'
 import type { DescribedGroup } from './group-members.ts'
 import { boundsOf, byTopic, keyOf, knownTopics, offsetsAt, placesOf, timeOf, topicOf, within } from './partitions.ts'
 import type { Place } from './partitions.ts'
 import { offsetsIn } from './positions.ts'
+import { effectsOf } from './reset-effects.ts'
 
 type Reset = 'POST /groups/:group/reset'
 
-export const groupOperations: Operations<keyof typeof groupRoutes> = {
-  async 'GET /groups'({ topic }, context) {
-    const groups = await describeGroups(context, await listGroups(context))
-    const summaries = (await lagsOf(context, groups, topic)).map((rows, index) => summaryOf(groups[index]!, rows))
-    return { groups: summaries.filter(({ topics }) => topic === undefined || topics.length > 0) }
-  },
+/** A list reads the partitions with a lag up to this, to see whether only transaction markers are left. */
+const MARKERS_MAX = 10
 
-  async 'GET /groups/:group'({ group: id }, context) {
-    const group = await existing(context, id)
-    const [partitions = []] = await lagsOf(context, [group])
-    await addAges(context, partitions)
-    const ages = partitions.flatMap(({ lagSeconds }) => lagSeconds ?? [])
-    const lagSeconds = ages.length === 0 ? null : ages.reduce((a, b) => Math.max(a, b))
-    const uncommitted = uncommittedOf(group, partitions)
-    return { ...summaryOf(group, partitions), members: group.members, assignor: group.assignor, lagSeconds, partitions, uncommitted }
-  },
+export const groupOperations: Operations<keyof typeof groupRoutes> = {
+  'GET /groups': ({ topic }, context) =>
+    summarizeGroups(context, topic, rows =>
+      addAges(
+        context,
+        [...rows.values()].flat().filter(({ lag }) => (lag ?? 0) <= MARKERS_MAX),
+      ),
+    ),
+
+  'GET /groups/:group': ({ group }, context) => describeGroup(context, group, rows => addAges(context, rows)),
 
   async 'DELETE /groups/:group'({ group }, context) {
     check((await ask(context, DeleteGroups, 2, { groupsNames: [group] })).results[0]!, `group ${group}`)
@@ -62,10 +60,53 @@ export const groupOperations: Operations<keyof typeof groupRoutes> = {
   },
 }
 
+/** `complete` may correct the rows, which are given by group id. */
+export async function summarizeGroups(
+  context: Context,
+  topic: string | undefined,
+  complete: (rows: ReadonlyMap<string, readonly PartitionLag[]>) => Promise<void>,
+): Promise<Output<'GET /groups'>> {
+  const groups = await describeGroups(context, await listGroups(context))
+  const lags = await lagsOf(context, groups, topic)
+  await complete(new Map(groups.map(({ id }, index) => [id, lags[index]!])))
+  const summaries = lags.map((rows, index) => summaryOf(groups[index]!, rows))
+  return { groups: summaries.filter(({ topics }) => topic === undefined || topics.length > 0) }
+}
+
+/** `complete` adds the ages to the rows. */
+export async function describeGroup(
+  context: Context,
+  id: string,
+  complete: (rows: readonly PartitionLag[]) => Promise<void>,
+): Promise<GroupDetail> {
+  const group = await existing(context, id)
+  const [partitions = []] = await lagsOf(context, [group])
+  await complete(partitions)
+  const ages = partitions.flatMap(({ lagSeconds }) => lagSeconds ?? [])
+  // The partitions without a lag say nothing about those whose age is unknown.
+  const isKnown = ages.some(age => age > 0) || (ages.length > 0 && partitions.every(one => !one.lag || one.lagSeconds !== null))
+  const lagSeconds = isKnown ? ages.reduce((a, b) => Math.max(a, b)) : null
+  // A single offset may be the marker of a transaction.
+  const deleted = partitions.map(({ offset, startOffset }) => (startOffset ?? 0) - (offset ?? Infinity)).filter(count => count > 1)
+  const figures = { lagSeconds, deletedUnread: deleted.reduce((a, b) => a + b, 0), uncommitted: uncommittedOf(group, partitions) }
+  return { ...summaryOf(group, partitions), members: group.members, assignor: group.assignor, ...figures, partitions }
+}
+
 function summaryOf({ id, type, protocolType, state, members }: DescribedGroup, rows: readonly PartitionLag[]): GroupSummary {
   const lags = rows.flatMap(({ lag }) => lag ?? [])
   const lag = lags.length === 0 ? null : lags.reduce((a, b) => a + b)
-  return { id, type, protocolType, state, members: members.length, topics: [...new Set(rows.map(({ topic }) => topic))], lag }
+  const hadMembers = type !== 'share' && (type !== 'classic' || protocolType !== '')
+  const isAtLeast = hadMembers && rows.some(row => row.offset === null && (row.lag ?? 0) < (row.endOffset ?? 0) - (row.startOffset ?? 0))
+  return {
+    id,
+    type,
+    protocolType,
+    state,
+    members: members.length,
+    topics: [...new Set(rows.map(({ topic }) => topic))],
+    lag,
+    ...(isAtLeast && { isAtLeast }),
+  }
 }
 
 async function existing(context: Context, id: string): Promise<DescribedGroup> {
@@ -80,7 +121,7 @@ function missing(id: string, hint?: string): Error {
 
 /** Sets or previews the offsets of a group. If a topic is named, the group need not exist yet. */
 async function resetOffsets(
-  { group: id, topic, partitions: wanted, to, preview }: Checked<Reset>,
+  { group: id, topic, partitions: wanted, to, preview, explain }: Checked<Reset>,
   context: Context,
 ): Promise<Output<Reset>> {
   if (topic === undefined && wanted !== undefined) throw invalid('partitions: a topic must also be specified')
@@ -106,8 +147,14 @@ async function resetOffsets(
     const target = within(bounds[index]!, targetOf(to, from, atTime[index] ?? atCursor?.get(place.partition) ?? 0, place))
     return { ...place, from, to: target, lag: bounds[index]!.end - target }
   })
+  const result = { isApplied: !preview, isNew: group === undefined, partitions }
   if (!preview) for (const some of inChunks(partitions, PARTITIONS_PER_REQUEST)) await commit(context, id, group?.type === 'share', some)
-  return { isApplied: !preview, isNew: group === undefined, partitions }
+  if (!preview || !explain) return result
+  // Without a commit, the group is where its lag begins.
+  const uncommitted = group === undefined || group.type === 'share' ? [] : partitions.filter(({ from }) => from === null)
+  const firstEnds = await firstEndsOf(context, id, uncommitted)
+  const moves = partitions.map((one, index) => ({ ...one, from: within(bounds[index]!, one.from ?? firstEnds.get(keyOf(one)) ?? one.to) }))
+  return { ...result, effects: await effectsOf(context, topics, moves) }
 }
 
 /** `found` is the offset of the time or of the cursor. */
