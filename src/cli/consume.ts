@@ -25,7 +25,10 @@ const REASONS_MAX = 10
 const LF = 0x0a
 
 export function consume(command: Command, cli: Cli): void {
-  addReadingOptions(command.argument('<topic>', 'topic to read'), { from: 'latest; earliest with --until or --group', until: 'never' })
+  addReadingOptions(command.argument('<topic>', 'topic to read'), {
+    from: 'latest; earliest with --until, --where or --group',
+    until: 'never',
+  })
     .addOption(new Option('-e, --until-end', 'the same as --until latest').implies({ until: 'latest' }))
     .option('-v, --verbose', 'print the partition, offset, timestamp, key and headers before each value, separated by tabs')
     .option(
@@ -45,7 +48,7 @@ async function print(session: Session, reading: Reading, options: Options, topic
   const reasons = new Set<string>()
   let printed = 0
   let leftOut: string | undefined
-  let skipsExisting = (from ?? until ?? group) === undefined
+  let skipsExisting = (from ?? until ?? options.where ?? group) === undefined
   for await (const { records, cursor, warning } of reading.events({ decode })) {
     if (skipsExisting) terminal.note('Waiting for new records. Use --from earliest to read existing records.')
     skipsExisting = false

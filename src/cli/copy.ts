@@ -26,18 +26,24 @@ export function copy(command: Command, cli: Cli): void {
   command.argument('<source>', 'topic to read').argument('<target>', 'topic to write to; it must exist')
   addReadingOptions(command, { from: 'earliest', until: 'latest' })
     .option('-H, --set-header <name=value>', 'header for every copy, in place of those with its name (repeatable)', namedValues)
-    .option('--keep-partitions', 'write each record to the partition with the same number (default: chosen by key)')
+    .option(
+      '--keep-partitions',
+      'write each record to the partition with the same number (default: on if both topics have as many partitions)',
+    )
+    .option('--no-keep-partitions', 'choose the partition of each record by its key')
   onBroker(command, cli, (session, options: Options, source: string) => run(session, options, source, command.processedArgs[1] as string))
 }
 
 async function run(session: Session, options: Options, source: string, target: string): Promise<void> {
   const { api, terminal, show } = session
   const partitionsOf = async (topic: string): Promise<number> => (await api.call('GET /topics/:topic', { topic })).partitions.length
-  const partitions = await partitionsOf(target)
-  if (options.keepPartitions === true && (options.partition ?? (await partitionsOf(source)) - 1) >= partitions)
+  const [partitions, sourcePartitions] = [await partitionsOf(target), await partitionsOf(source)]
+  // Clients hash keys in different ways, so only its own partition is known to keep a key's order.
+  const { keepPartitions = partitions === sourcePartitions } = options
+  if (options.keepPartitions === true && (options.partition ?? sourcePartitions - 1) >= partitions)
     throw usageError(`--keep-partitions needs more than the ${counted(partitions, 'partition')} of ${target}`)
   using writer = session.connect()
-  const copyOf = copier(options, partitions)
+  const copyOf = copier({ ...options, keepPartitions }, partitions)
   let copied = 0
   let leftOut: string | undefined
   const send = async ({ records, cursor, warning }: ReadEvent, reading: Reading): Promise<void> => {

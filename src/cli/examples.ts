@@ -14,7 +14,10 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'bayou produce flights flights.csv --timestamp-column time_hour',
   ],
   consume: ['bayou consume orders --from earliest --count 10', 'bayou consume orders --from 15m --until-end --json'],
-  copy: ['bayou copy orders retries --from 2h --until 1h', 'bayou copy orders-dead orders --group drain --set-header replay=1'],
+  copy: [
+    'bayou copy orders retries --from 2h --until 1h --where "total > 100"',
+    'bayou copy orders-dead orders --group drain --set-header replay=1',
+  ],
   'groups list': ['bayou groups list --topic orders'],
   'groups describe': ['bayou groups describe billing --watch'],
   'groups reset': ['bayou groups reset billing --topic orders --to earliest --dry-run'],

@@ -160,19 +160,21 @@ async function reset({ api, terminal, json, show, confirm }: Session, options: R
       ['TOPIC', 'PARTITION', 'FROM', 'TO', 'LAG'],
       partitions.map(({ topic, partition, from, to, lag }) => [topic, partition, from, to, lag]),
     )
-    if (effects !== undefined && !isNew) terminal.line(effectsText(effects))
+    if (effects !== undefined && (!isNew || (effects.older?.records ?? 0) > 0)) terminal.line(effectsText(effects))
   }
   const isPreviewOnly = options.preview === true || options.dryRun === true
   const isPreviewShown = terminal.streams.stdin.isTTY === true && !json
-  const preview = await api.call(RESET, { ...input, preview: true, explain: isPreviewOnly || isPreviewShown }).catch((error: unknown) => {
-    if (!(error instanceof ApiError) || error.code !== 'GROUP_ID_NOT_FOUND') throw error
-    throw new ApiError(
-      error.status,
-      error.code,
-      error.message,
-      'Pass --topic to create the group, or run bayou groups list to see the groups.',
-    )
-  })
+  const preview = await api
+    .callPreferringHttp(RESET, { ...input, preview: true, explain: isPreviewOnly || isPreviewShown })
+    .catch((error: unknown) => {
+      if (!(error instanceof ApiError) || error.code !== 'GROUP_ID_NOT_FOUND') throw error
+      throw new ApiError(
+        error.status,
+        error.code,
+        error.message,
+        'Pass --topic to create the group, or run bayou groups list to see the groups.',
+      )
+    })
   const end = preview.partitions.reduce((most, { to, lag }) => Math.max(most, to + lag), 0)
   if (typeof input.to === 'object' && 'offset' in input.to && input.to.offset > end) throw offsetBeyondEnd('--to', input.to.offset, end)
   if (preview.isNew) terminal.inform(`there is no group ${group} yet, so this reset creates it. bayou groups list shows the others`)

@@ -89,12 +89,22 @@ export function clientOf(target: Target): Client {
       }
     },
     async *follow(input, signal) {
-      if (session !== null) {
-        const { followRecords } = await withOwnImportsResolved(() => import('../../http/api/kafka/follow.ts'))
-        return yield* followRecords(await inputOf(FOLLOW, input), contextOf(session, decoding, signal), bytes => bytes)
+      // Only a broker can evaluate a condition, and skip the files outside of a window of time.
+      const isWindow = input.untilEnd === true && (input.since ?? input.untilTime) !== undefined
+      let isOptional = session !== null && input.where === undefined
+      if (!isOptional || (isWindow && http !== null)) {
+        try {
+          for await (const event of httpClient(overHttp()).stream(FOLLOW, input, signal)) {
+            isOptional = false
+            yield { ...event, records: event.records.map(record => withContent(record, bytesOf)) }
+          }
+          return
+        } catch (error) {
+          if (!isOptional || !(error instanceof ApiError)) throw error
+        }
       }
-      for await (const event of httpClient(overHttp()).stream(FOLLOW, input, signal))
-        yield { ...event, records: event.records.map(record => withContent(record, bytesOf)) }
+      const { followRecords } = await withOwnImportsResolved(() => import('../../http/api/kafka/follow.ts'))
+      yield* followRecords(await inputOf(FOLLOW, input), contextOf(session!, decoding, signal), bytes => bytes)
     },
     async produce(topic, records) {
       if (session !== null) {

@@ -14,6 +14,7 @@ import { Retries } from './retries.ts'
 export interface ReadingOptions {
   readonly from?: Position
   readonly until?: Position
+  readonly where?: string
   readonly count?: number
   readonly partition?: number
   readonly group?: string
@@ -42,9 +43,10 @@ export function addReadingOptions(command: Command, defaults: { readonly from: s
     )
     .option(
       '-u, --until <position>',
-      `stop before this offset or time, or at latest, the current end (default: ${defaults.until})`,
+      `stop before this offset, leave out the records from this time on, or stop at latest, the current end (default: ${defaults.until})`,
       position,
     )
+    .option('-w, --where <condition>', 'read only the records that meet this SQL condition, up to the current end; needs the HTTP port')
     .option('-n, --count <number>', 'exit after this many records', wholeNumber)
     .option('-p, --partition <number>', 'read only this partition (default: all)', wholeNumber)
     .option('-g, --group <id>', "start at this consumer group's offsets, and commit the progress to it")
@@ -58,10 +60,14 @@ export async function withReading(
   options: ReadingOptions,
   work: (reading: Reading) => Promise<void>,
 ): Promise<void> {
-  const { from, until, count, partition, group } = options
-  const request: Request = { topic, partition, isolation: options.uncommitted === true ? 'uncommitted' : 'committed', ...endOf(until) }
+  const { from, where, count, partition, group, until = where === undefined ? undefined : 'latest' } = options
+  if (where !== undefined && options.uncommitted === true)
+    throw usageError('--where cannot be used with --uncommitted: SQL sees only committed records')
+  const since = typeof from === 'object' && 'time' in from ? from.time : undefined
+  const isolation = options.uncommitted === true ? 'uncommitted' : 'committed'
+  const request: Request = { topic, partition, isolation, since, where, ...endOf(until) }
   for (const [flag, wanted] of Object.entries({ '--from': from, '--until': until })) await checkOffset(session, request, flag, wanted)
-  using progress = group === undefined ? null : new GroupProgress(session, { group, topic, partition })
+  using progress = group === undefined ? null : new GroupProgress(session, { group, topic, partition }, request.untilTime)
   const start = progress === null ? await startOf(session, request, from) : { cursor: await progress.begin(from) }
   const signal = AbortSignal.any([session.terminal.closed.signal, ...(progress === null ? [] : [progress.signal])])
   try {
@@ -126,6 +132,7 @@ async function* eventsOf(
     try {
       for await (const event of api.follow({ ...request, ...start, limit }, signal)) {
         if (signal.aborted) return
+        for (const warning of event.sqlWarnings ?? []) terminal.warn(warning)
         yield event
         limit &&= limit - event.records.length
         start = { cursor: event.cursor }

@@ -24,6 +24,7 @@ import { groupLagOperations } from './group-lag.ts'
 import { ratesOver } from './history.ts'
 import { linkOperations } from './links.ts'
 import { overviewOf } from './overview.ts'
+import { findingOperations } from './record-finders.ts'
 import { askAll, askBroker } from './reports.ts'
 import { schemaOperations } from './schemas.ts'
 import { sqlOperations } from './sql.ts'
@@ -39,6 +40,7 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
   ...kafkaOperations,
   ...deletedTopicOperations,
   ...erasureOperations,
+  ...findingOperations,
   ...groupLagOperations,
   ...linkOperations,
   ...tableOperations,

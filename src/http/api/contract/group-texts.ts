@@ -13,7 +13,14 @@ export function deletedUnreadText(count: number, topic?: string): { message: str
   }
 }
 
-export function effectsText({ repeated, skipped, isExact }: ResetEffects): string {
+export function effectsText({ repeated, skipped, isExact, older }: ResetEffects): string {
   const upTo = (count: number): string => (isExact || count === 0 ? '' : 'up to ')
-  return `The group will reprocess ${upTo(repeated)}${records(repeated)} and skip ${upTo(skipped)}${number(skipped)}.`
+  return `The group will reprocess ${upTo(repeated)}${records(repeated)} and skip ${upTo(skipped)}${number(skipped)}.${older === undefined ? '' : olderText(older)}`
+}
+
+function olderText({ records: count, isComplete }: NonNullable<ResetEffects['older']>): string {
+  if (count === 0)
+    return isComplete ? '' : ' Records that are older than that time may follow the new offsets, because not all were checked.'
+  const some = `${isComplete ? '' : 'at least '}${records(count)}`
+  return ` The timestamps are out of order, so it will also read ${some} from before that time. bayou copy selects an exact window of time.`
 }

@@ -78,6 +78,10 @@ const resetEffects = z.object({
   isExact: z
     .boolean()
     .describe('False if the counts are upper bounds that include transaction markers and gaps, because the records were not all read.'),
+  older: z
+    .object({ records: z.int(), isComplete: z.boolean().describe('False if not all records were checked, so that there may be more.') })
+    .optional()
+    .describe('For a reset to a time: the records after the new offsets that are older than it. No newer record lies before them.'),
 })
 export type ResetEffects = z.infer<typeof resetEffects>
 

@@ -118,9 +118,24 @@ export const recordRoutes = {
         .default(false)
         .describe("Stop at the topic's current end offsets. The start position then defaults to `earliest`."),
       untilOffset: offset.optional().describe('With `untilEnd`: stop before this offset in each partition.'),
-      untilTime: time.optional().describe('With `untilEnd`: stop before the first record of each partition that is at least this new.'),
+      since: time.optional().describe('Leave out the records with an earlier timestamp, wherever the stream starts.'),
+      untilTime: time
+        .optional()
+        .describe('With `untilEnd`: leave out the records that are at least this new. `time` then also acts as `since`.'),
+      where: z
+        .string()
+        .min(1)
+        .max(4000)
+        .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' })
+        .optional()
+        .describe("With `untilEnd`: a condition in SQL that the records must meet. The topic's alias is `record`."),
     }),
-    output: z.object({ records: z.array(record), cursor, warning: leftOut }),
+    output: z.object({
+      records: z.array(record),
+      cursor,
+      warning: leftOut,
+      sqlWarnings: z.array(z.string()).optional().describe('The warnings of the query for `where`, in the first event.'),
+    }),
   },
   'GET /topics/:topic/records/search': {
     id: 'searchRecords',

@@ -3,17 +3,29 @@ import type { Bytes } from '../contract/records.ts'
 import type { Checked, Output } from '../contract/routes.ts'
 import { invalid } from './calls.ts'
 import type { Context } from './calls.ts'
-import { topicOf } from './partitions.ts'
+import { ALL_TIME, FilteredScan } from './filtered-scan.ts'
+import type { Candidates, Finder, Window } from './filtered-scan.ts'
+import { timeOf, topicOf } from './partitions.ts'
 import { cursorOf, positionsOf, positionsToEnd, scanOptions } from './positions.ts'
 import type { ContentOf, RecordOf } from './record-json.ts'
 import { readerOf } from './record-reader.ts'
 import type { Read } from './record-reader.ts'
-import { Scan } from './scan.ts'
+import type { Range } from './scan.ts'
 
 type Key = 'GET /topics/:topic/records/follow'
 
 export interface FollowEvent<Content> extends Omit<Output<Key>, 'records'> {
   records: RecordOf<Content>[]
+}
+
+/** What a broker can find out from the table of a topic. All of it requires the right to read the topic. */
+export interface TableSearch {
+  /** The offsets that may have committed records of the window; null if the statistics exclude none. */
+  inWindow(topic: string, window: Window): Promise<Candidates | null>
+  /** Flushes the topic. Returns by partition the offset below which the table has all committed records. */
+  flush(topic: string): Promise<ReadonlyMap<number, number>>
+  /** The offsets of the records that meet a condition in SQL. */
+  matching(topic: string, where: string, window: Window, ranges: readonly Range[]): Promise<Candidates>
 }
 
 /** An event ends with the record that reaches this size. */
@@ -24,18 +36,24 @@ export async function* followRecords<Content extends Bytes | Buffer>(
   input: Checked<Key>,
   context: Context,
   contentOf: ContentOf<Content>,
+  table?: TableSearch,
 ): AsyncGenerator<FollowEvent<Content>> {
   const { clock } = context
-  const { topic, untilEnd } = input
-  if (!untilEnd && (input.untilOffset ?? input.untilTime) !== undefined) throw invalid('untilOffset and untilTime require untilEnd')
+  const { topic, untilEnd, where } = input
+  if (!untilEnd && (input.untilOffset ?? input.untilTime ?? where) !== undefined)
+    throw invalid('untilOffset, untilTime and where require untilEnd')
+  const window = windowOf(input)
+  const find = finderOf(input, window, table)
+  const readableEnds = where === undefined ? undefined : () => table!.flush(topic)
   // A stream that starts at the first record and never ends needs no end offsets, so it need not ask the source of a mirror.
   const { positions, ...leftOut } = untilEnd
-    ? await positionsToEnd(input, context, 'source')
+    ? await positionsToEnd({ ...input, window, readableEnds }, context, where === undefined ? 'source' : 'fresh copy')
     : { positions: await positionsOf(input, 'latest', context, input.from === 'earliest' ? 'copy' : 'source') }
   const ranges = positions.map(({ partition, offset, end }) => ({ partition, from: offset, to: untilEnd ? end : Infinity }))
-  const scan = new Scan(context, scanOptions(input), ranges)
+  const scan = new FilteredScan(context, { ...scanOptions(input), window, find }, ranges)
   const reader = await readerOf(input, context, contentOf)
-  yield { records: [], cursor: cursorOf(ranges), ...leftOut }
+  const sqlWarnings = [...(await scan.find())]
+  yield { records: [], cursor: cursorOf(ranges), ...leftOut, ...(sqlWarnings.length > 0 && { sqlWarnings }) }
   let checkedMs = untilEnd || input.partition !== undefined ? Infinity : clock.monotonic()
   for (let left = input.limit ?? Infinity; left > 0 && !scan.isDone;) {
     const reads: Read<Content>[] = []
@@ -57,4 +75,19 @@ export async function* followRecords<Content extends Bytes | Buffer>(
       scan.add(ranges.at(-1)!)
     }
   }
+}
+
+function windowOf({ time, since, untilTime }: Checked<Key>): Window {
+  const from = since ?? (untilTime === undefined ? undefined : time)
+  if ((from ?? untilTime) === undefined) return ALL_TIME
+  return { sinceMs: from === undefined ? -Infinity : timeOf(from), untilMs: untilTime === undefined ? Infinity : timeOf(untilTime) }
+}
+
+/** A table has neither open nor aborted transactions. */
+function finderOf({ topic, where, isolation }: Checked<Key>, window: Window, table: TableSearch | undefined): Finder | undefined {
+  if (where === undefined)
+    return table && window !== ALL_TIME && isolation === 'committed' ? () => table.inWindow(topic, window) : undefined
+  if (table === undefined) throw invalid("where: a condition needs a broker's HTTP port")
+  if (isolation !== 'committed') throw invalid('where: a condition can only select committed records')
+  return ranges => table.matching(topic, where, window, ranges)
 }

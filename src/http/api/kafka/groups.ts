@@ -11,13 +11,14 @@ import type { GroupDetail, GroupSummary, PartitionLag, groupRoutes } from '../co
 import type { Checked, Output } from '../contract/routes.ts'
 import { compareText, invalid } from './calls.ts'
 import type { Context, Operations } from './calls.ts'
+import type { TableSearch } from './follow.ts'
 import { PARTITIONS_PER_REQUEST, addAges, firstEndsOf, lagsOf, offsetsOfGroups, uncommittedOf } from './group-lag.ts'
 import { describeGroups, findGroup, listGroups } from './group-members.ts'
 import type { DescribedGroup } from './group-members.ts'
 import { boundsOf, byTopic, keyOf, knownTopics, offsetsAt, placesOf, timeOf, topicOf, within } from './partitions.ts'
 import type { Place } from './partitions.ts'
 import { offsetsIn } from './positions.ts'
-import { effectsOf } from './reset-effects.ts'
+import { effectsOf, olderRecordsOf } from './reset-effects.ts'
 
 type Reset = 'POST /groups/:group/reset'
 
@@ -120,9 +121,10 @@ function missing(id: string, hint?: string): Error {
 }
 
 /** Sets or previews the offsets of a group. If a topic is named, the group need not exist yet. */
-async function resetOffsets(
+export async function resetOffsets(
   { group: id, topic, partitions: wanted, to, preview, explain }: Checked<Reset>,
   context: Context,
+  table?: TableSearch,
 ): Promise<Output<Reset>> {
   if (topic === undefined && wanted !== undefined) throw invalid('partitions: a topic must also be specified')
   const atCursor = typeof to === 'object' && 'cursor' in to ? offsetsIn(to.cursor) : null
@@ -154,7 +156,8 @@ async function resetOffsets(
   const uncommitted = group === undefined || group.type === 'share' ? [] : partitions.filter(({ from }) => from === null)
   const firstEnds = await firstEndsOf(context, id, uncommitted)
   const moves = partitions.map((one, index) => ({ ...one, from: within(bounds[index]!, one.from ?? firstEnds.get(keyOf(one)) ?? one.to) }))
-  return { ...result, effects: await effectsOf(context, topics, moves) }
+  const older = typeof to === 'object' && 'time' in to && { older: await olderRecordsOf(context, topics, moves, timeOf(to.time), table) }
+  return { ...result, effects: { ...(await effectsOf(context, topics, moves)), ...older } }
 }
 
 /** `found` is the offset of the time or of the cursor. */

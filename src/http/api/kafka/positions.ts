@@ -2,12 +2,20 @@
 import type { Checked } from '../contract/routes.ts'
 import { invalid } from './calls.ts'
 import type { Context } from './calls.ts'
+import { ALL_TIME, FilteredScan } from './filtered-scan.ts'
+import type { Window } from './filtered-scan.ts'
 import { LATEST, boundsOf, offsetsAt, placesOf, timeOf, topicOf, within } from './partitions.ts'
 import type { Bounds, OffsetOptions } from './partitions.ts'
 import type { Range, ScanOptions } from './scan.ts'
 
 type Reading = Omit<Checked<'GET /topics/:topic/records'>, 'direction' | 'limit'>
-type Until = Pick<Checked<'GET /topics/:topic/records/follow'>, 'untilOffset' | 'untilTime'>
+
+interface Until {
+  readonly untilOffset?: number | undefined
+  readonly window?: Window
+  /** Returns by partition the offset below which the records can be read, if that may be less than the last stable offset. */
+  readonly readableEnds?: (() => Promise<ReadonlyMap<number, number>>) | undefined
+}
 
 export interface Position extends Bounds {
   readonly partition: number
@@ -46,26 +54,33 @@ export async function positionsOf(
 }
 
 /**
- * Like `positionsOf`, for a reading that goes to the end, or to an earlier offset or time. `warning` is set if an open transaction makes it
- * end before that.
+ * Like `positionsOf`, for a reading that goes to the end, or to an earlier offset. `warning` is set if an open transaction makes it end
+ * before that, unless all the records that it holds back lie outside of the window.
  */
 export async function positionsToEnd(
   input: Reading & Until,
   context: Context,
   of: 'source' | 'fresh copy',
 ): Promise<{ positions: Position[]; warning?: string }> {
-  const { topic, partition, untilOffset = Infinity, untilTime } = input
+  const { topic, partition, untilOffset = Infinity, window = ALL_TIME } = input
   const places = placesOf(await topicOf(context, topic), partition === undefined ? undefined : [partition])
   const options = { of: of === 'source' ? of : 'copy' } as const
   // The high watermarks come first, so that records which arrive meanwhile do not look as if they were held back.
   const highWatermarks = scanOptions(input).isCommitted ? await offsetsAt(context, places, LATEST, options) : []
-  const atTime = untilTime === undefined ? [] : await offsetsAt(context, places, timeOf(untilTime), options)
-  const stops = places.map((_, index) => Math.min(untilOffset, (atTime[index] ?? -1) === -1 ? Infinity : atTime[index]!))
-  const all = await positionsOf(input, 'earliest', context, of)
-  const positions = all.map((one, index) => ({ ...one, end: Math.min(one.end, Math.max(one.offset, stops[index] ?? Infinity)) }))
+  const stable = await positionsOf(input, 'earliest', context, of)
+  const readable = await input.readableEnds?.()
+  const all = stable.map(one => ({ ...one, end: Math.max(one.offset, Math.min(one.end, readable?.get(one.partition) ?? Infinity)) }))
+  const positions = all.map(one => ({ ...one, end: Math.min(one.end, Math.max(one.offset, untilOffset)) }))
   const cut = all
-    .map((one, index) => ({ ...one, left: Math.min(highWatermarks[index] ?? 0, stops[index] ?? 0) - one.end }))
+    .map((one, index) => ({ ...one, left: Math.min(highWatermarks[index] ?? 0, untilOffset) - one.end }))
     .filter(({ left }) => left > 0)
+  if (window !== ALL_TIME) {
+    const held = cut.map(one => ({ partition: one.partition, from: one.end, to: one.end + one.left }))
+    const scan = new FilteredScan(context, { topic, isCommitted: false, window }, held)
+    const found = { isWanted: false }
+    while (!scan.isDone && !found.isWanted) await scan.read(() => !(found.isWanted = true))
+    if (!found.isWanted) return { positions }
+  }
   const [first] = cut
   if (first === undefined) return { positions }
   const where = `offset ${first.end} of partition ${first.partition}${cut.length > 1 ? ` (${cut.length} partitions are affected)` : ''}`

@@ -1,6 +1,8 @@
 /** What a reset of offsets means for the records that a group reads. */
 import type { ResetEffects } from '../contract/groups.ts'
 import type { Context } from './calls.ts'
+import { FilteredScan } from './filtered-scan.ts'
+import type { TableSearch } from './follow.ts'
 import { LATEST, offsetsAt, operationsIn } from './partitions.ts'
 import type { Place, TopicMetadata } from './partitions.ts'
 import { Scan } from './scan.ts'
@@ -23,7 +25,8 @@ export async function effectsOf(context: Context, topics: readonly TopicMetadata
   const isSmall = moves.reduce((sum, { from, to }) => sum + Math.abs(to - from), 0) <= COUNTED_MAX
   const byTopic = Map.groupBy(moves, ({ topic }) => topic)
   const effects = { repeated: 0, skipped: 0, isExact: true }
-  for (const { name, topicAuthorizedOperations } of topics) {
+  for (const topic of topics) {
+    const { name } = topic
     const moved = byTopic.get(name!)!.filter(({ from, to }) => from !== to)
     const stableEnds = await offsetsAt(context, moved, LATEST, { isCommitted: true, of: 'copy' })
     const ranges = new Map<Range, Move>()
@@ -33,7 +36,7 @@ export async function effectsOf(context: Context, topics: readonly TopicMetadata
     }
     const add = ({ from, to }: Move, count: number): boolean => (effects[to < from ? 'repeated' : 'skipped'] += count) >= 0
     const scan = new Scan(context, { topic: name!, isCommitted: true }, [...ranges.keys()])
-    if (isSmall && operationsIn(topicAuthorizedOperations).includes('READ'))
+    if (isSmall && mayRead(topic))
       while (!scan.isDone && context.clock.monotonic() < untilMs) await scan.read((_, range) => add(ranges.get(range)!, 1))
     for (const [range, move] of ranges) {
       const unread = Math.max(move.from, move.to) - range.from
@@ -42,4 +45,35 @@ export async function effectsOf(context: Context, topics: readonly TopicMetadata
     }
   }
   return effects
+}
+
+/**
+ * Counts the records after the new offsets that are older than the time of a reset. An offset is that of the first record which is at least
+ * as new, so no newer record lies before it.
+ */
+export async function olderRecordsOf(
+  context: Context,
+  topics: readonly TopicMetadata[],
+  moves: readonly Move[],
+  timeMs: number,
+  table: TableSearch | undefined,
+): Promise<NonNullable<ResetEffects['older']>> {
+  const untilMs = context.clock.monotonic() + READ_MS
+  const byTopic = Map.groupBy(moves, ({ topic }) => topic)
+  const window = { sinceMs: 0, untilMs: timeMs }
+  const older = { records: 0, isComplete: topics.every(mayRead) }
+  for (const { name } of topics.filter(mayRead)) {
+    const ofTopic = byTopic.get(name!)!
+    const ends = await offsetsAt(context, ofTopic, LATEST, { isCommitted: true, of: 'copy' })
+    const ranges = ofTopic.map(({ partition, to }, at) => ({ partition, from: to, to: ends[at]! }))
+    const find = table && (() => table.inWindow(name!, window))
+    const scan = new FilteredScan(context, { topic: name!, isCommitted: true, window, find }, ranges)
+    while (!scan.isDone && context.clock.monotonic() < untilMs) await scan.read(() => ++older.records > 0)
+    older.isComplete &&= scan.isDone
+  }
+  return older
+}
+
+function mayRead({ topicAuthorizedOperations }: TopicMetadata): boolean {
+  return operationsIn(topicAuthorizedOperations).includes('READ')
 }
