@@ -2,13 +2,12 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { columnsLevel } from '../../storage/journal/cluster-changes.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
-import { HINTS, areOldHints, parseHints } from '../../storage/values/json-forms/hints.ts'
+import { HINTS, areOldHints } from '../../storage/values/json-forms/hints.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
 
 export function levelError({ level }: Pick<JournalState, 'level'>, configs: Readonly<Record<string, string>>): TopicError | null {
-  const hints = level < columnsLevel ? parseHints(configs[HINTS] ?? '') : []
-  if (typeof hints === 'string' || areOldHints(hints)) return null
-  const needs = `The hints int, float, string and time, and more than 100 hints, need journal level ${columnsLevel}`
+  if (level >= columnsLevel || areOldHints(configs[HINTS] ?? '')) return null
+  const needs = `More than 100 type hints, or hints that release 0.11.0 does not know, need journal level ${columnsLevel}`
   return topicError(KafkaError.INVALID_CONFIG, `${needs}, but the cluster has level ${level}.`)
 }

@@ -41,6 +41,7 @@ async function tableOf(topic: string, names: readonly string[]): Promise<unknown
 }
 
 test('the table has the types and values that DuckDB reads from the file', async () => {
+  const blanks = ['INT', 'BIGINT', 'FLOAT', 'DOUBLE', 'DECIMAL(5,2)', 'TEXT', 'BLOB', 'BOOLEAN', 'DATE', 'TIME', 'TIMESTAMP', 'TIMESTAMPTZ']
   const columns = {
     n: 'range::INT',
     wide: 'range',
@@ -57,6 +58,8 @@ test('the table has the types and values that DuckDB reads from the file', async
     tags: `MAP {['env', 'Env', 'a'][range + 1]: '12'}`,
     prices: `[MAP {'a': {net: 1.10::DECIMAL(5,2)}}]`,
     'a.b': '2::DOUBLE',
+    part: '{a: 1, b: NULL::DATE}',
+    ...Object.fromEntries(blanks.map((type, at) => [`blank${at}`, `NULL::${type}`])),
   }
   const query = Object.entries(columns).map(([name, sql]) => `${sql} AS "${name}"`)
   const path = await parquet(`SELECT ${query.join()} FROM range(3)`)

@@ -97,6 +97,8 @@ export async function checkedInputs(sources: readonly Source[], options: InputOp
         const entries = (isDry = false): Entries => withColumns(withFields(read(isDry), fields, columns), taken, units[format], timeOf)
         inputs.push({ source, format, unit: units[format], warn, entries })
       })
+    const named = new Set(folderFields.flatMap(fields => [...fields.keys()]))
+    if (named.size > 0) terminal.inform(`the names of folders give the fields ${[...named].join(', ')}`)
     if (csv !== undefined) terminal.inform(csv.settle(text => terminal.warn(text)))
     for (const { source, entries } of inputs.filter(input => needsDryRun(input, options)))
       await checking(source, async () => {

@@ -98,7 +98,7 @@ function valuePrinter(data: Data, path: string, isElement: boolean, walk: Walk):
     throw invalid(`the column ${path} has the unsupported type ${shown}`, 'Cast it to another type when you write the file.')
   }
   if (walk.types === null || scalar.type === null) return scalar.print
-  walk.types.add(path, isElement && scalar.type === 'text' ? 'string' : scalar.type)
+  walk.types.add(path, isElement && scalar.type === 'text' ? 'string' : scalar.type, !isElement && data.nullCount === data.length)
   const { fits } = scalar
   for (let row = 0; fits !== undefined && row < data.length; row++)
     if (!fits(row) && data.getValid(row))

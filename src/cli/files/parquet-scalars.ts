@@ -10,7 +10,7 @@ import { daySeconds, secondsMax, secondsMin } from '../../../storage/values/json
 import type { Annotation } from './parquet-annotations.ts'
 
 export interface Scalar {
-  /** The name of a type hint, or `boolean` or `date`. Null for a column that can only have nulls. */
+  /** The name of a type hint. Null for a column that can only have nulls. */
   readonly type: string | null
   /** Takes a value of `cellReader` other than null. */
   readonly print: (value: never) => string
@@ -124,7 +124,11 @@ function timestamps(data: Data, isLocal: boolean): Scalar & { readonly print: (v
     return `"${dayText(days)}T${clockText(seconds - days * daySeconds, fraction * nanosOfTick + rest)}${end}`
   }
   const values = data.values as BigInt64Array
-  return { type: 'timestamp', print, ...(unit !== TimeUnit.NANOSECOND && { fits: row => values[row]! >= min && values[row]! < max }) }
+  return {
+    type: end === '"' ? 'local-timestamp' : 'timestamp',
+    print,
+    ...(unit !== TimeUnit.NANOSECOND && { fits: row => values[row]! >= min && values[row]! < max }),
+  }
 }
 
 const dayTexts = new Map<number, string>()

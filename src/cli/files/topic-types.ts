@@ -17,7 +17,7 @@ const COLUMNS = 'bayou.value.columns.max'
 const COLUMNS_MAX = 1000
 const LISTED_MAX = 5
 /** JSON shows these types by itself. */
-const evident: ReadonlySet<string | null> = new Set([null, 'bigint', 'boolean', 'date', 'timestamp', 'struct'])
+const evident: ReadonlySet<string | null> = new Set([null, 'bigint', 'boolean', 'date', 'timestamp', 'local-timestamp', 'struct'])
 /** The records that a topic has may not fit into a narrow column. */
 const wide: Replacements = { int: 'bigint', float: 'double' }
 /** For a cluster that can still be rolled back. */
@@ -29,20 +29,31 @@ export class FileTypes {
   /** By the paths that type hints use. */
   readonly byPath = new Map<string, string>()
 
+  /** The scalar fields that have only nulls. */
+  readonly blanks = new Set<string>()
+
   /** Throws ApiError. */
-  add(path: string, type: string): void {
+  add(path: string, type: string, isBlank = false): void {
     if (type.startsWith('decimal') && parsedDecimalType(type) === null)
       throw invalid(`the column ${path} has the type ${type}, but a table has at most 38 digits`, INFER_HINT)
     if (path === '') throw invalid('a column has no name', INFER_HINT)
     const before = this.byPath.get(path) ?? type
-    const both = joined(before, type)
+    // A hint may take more than its own type, such as `text` a struct. Files must agree in both directions.
+    const both = joined(type, before) && joined(before, type)
     if (both === null) throw invalid(`the column ${path} has the type ${type}, but also the type ${before}`, INFER_HINT)
+    if (!isBlank) this.blanks.delete(path)
+    else if (!this.byPath.has(path)) this.blanks.add(path)
     this.byPath.set(path, both)
   }
 }
 
 /** Sets the configs that the topic lacks for these types, and returns the new hints. `detail` is null for a new topic. Throws ApiError. */
-export async function carryTypes(api: Client, topic: string, detail: TopicDetail | null, { byPath }: FileTypes): Promise<HintPair[]> {
+export async function carryTypes(
+  api: Client,
+  topic: string,
+  detail: TopicDetail | null,
+  { byPath, blanks }: FileTypes,
+): Promise<HintPair[]> {
   const stated = [...byPath].filter(([, type]) => !evident.has(type)).map(([path]) => path)
   // An empty request creates the topic as its first record would.
   if (detail === null) await api.produce(topic, [])
@@ -51,8 +62,8 @@ export async function carryTypes(api: Client, topic: string, detail: TopicDetail
     const config = (wanted: string): string => configs.find(({ name }) => name === wanted)?.value ?? ''
     if (config('bayou.value.format') === 'bytes') return []
     const [own, known, columns] = [pairsIn(config(HINTS)), await recentTypes(api, detail), columnsFor(byPath)]
-    const set = async (replacements: Replacements): Promise<HintPair[]> => {
-      const hints = withTypes(own, byPath, known, replacements)
+    const set = async (replacements: Replacements, blank: ReadonlySet<string>): Promise<HintPair[]> => {
+      const hints = withTypes(own, { byPath, blanks: blank }, known, replacements)
       const added = hints.filter(hint => !own.includes(hint))
       const changes = {
         ...(added.length > 0 && { [HINTS]: hints.map(hint => hint.join(':')).join() }),
@@ -61,9 +72,9 @@ export async function carryTypes(api: Client, topic: string, detail: TopicDetail
       if (Object.keys(changes).length > 0) await api.call('PATCH /topics/:topic/configs', { topic, configs: changes })
       return added
     }
-    return await set((detail?.records ?? 0) > 0 ? wide : {}).catch(async (error: unknown) => {
+    return await set((detail?.records ?? 0) > 0 ? wide : {}, blanks).catch(async (error: unknown) => {
       if (!(error instanceof ApiError) || error.code !== 'INVALID_CONFIG') throw error
-      return await set(old)
+      return await set(old, new Set())
     })
   } catch (error) {
     if (!(error instanceof ApiError) || error.code === 'INVALID_RECORD') throw error
@@ -75,9 +86,9 @@ export async function carryTypes(api: Client, topic: string, detail: TopicDetail
 }
 
 /** Returns the hints `own` with those that `types` need. `known` are the types of the topic's newest records. Throws ApiError. */
-export function withTypes(
+function withTypes(
   own: readonly HintPair[],
-  types: ReadonlyMap<string, string>,
+  { byPath: types, blanks }: { readonly byPath: ReadonlyMap<string, string>; readonly blanks: ReadonlySet<string> },
   known: ReadonlyMap<string, ColumnType>,
   replacements: Replacements,
 ): HintPair[] {
@@ -94,8 +105,9 @@ export function withTypes(
     const wanted = hint === undefined ? type : joined(hint, type)
     if (wanted === null) throw conflict(path, `the hint ${hint}`)
     const usable = Object.hasOwn(replacements, wanted) ? replacements[wanted]! : wanted
+    if (hint === undefined && kind === undefined && blanks.has(path)) needed.set(path, `${usable}!`)
     // Text stays text without a hint, and a new hint would make the table backfill.
-    if (wanted !== hint && (hint !== undefined || (!evident.has(usable) && !(usable === 'text' && kind === 'text'))))
+    else if (wanted !== hint && (hint !== undefined || (!evident.has(usable) && !(usable === 'text' && kind === 'text'))))
       needed.set(path, usable)
   }
   // A hint cannot have a comma, or spaces at its ends, but `*` matches them.
@@ -114,7 +126,7 @@ export function withTypes(
 /** Returns the function that finds the type of the first hint for a field. */
 function typeFinder(pairs: readonly HintPair[]): (path: string) => string | undefined {
   const patterns = pairs.map(([path]): Hint => ({ path, type: 'map' }))
-  return path => pairs[patterns.indexOf(hintFor(patterns, path)!)]?.[1]
+  return path => pairs[patterns.indexOf(hintFor(patterns, path)!)]?.[1].replace(/!$/, '')
 }
 
 /** Returns the type that takes the values of both, which is `present` if that does, or null if there is none. */
@@ -124,7 +136,8 @@ function joined(present: string, type: string): string | null {
   if (present === 'text' && ['string', 'time', 'map', 'struct'].includes(type)) return present
   if (present === 'map' && type === 'struct') return present
   if (areAmong('text', 'string', 'time')) return 'string'
-  if (areAmong('date', 'timestamp') || (present === 'timestamp' && type === 'text')) return 'timestamp'
+  if (areAmong('date', 'local-timestamp')) return 'local-timestamp'
+  if (areAmong('date', 'timestamp') || (present === 'timestamp' && ['local-timestamp', 'text'].includes(type))) return 'timestamp'
   if (areAmong('int', 'bigint')) return 'bigint'
   if (areAmong('int', 'bigint', 'float', 'double')) return 'double'
   return widerDecimal(wholeDigits[present] ?? present, wholeDigits[type] ?? type)
@@ -133,7 +146,7 @@ function joined(present: string, type: string): string | null {
 /** What the JSON of a type looks like. */
 function kindOf(type: string): ColumnType | null {
   if (/^(int|bigint|float|double|decimal)/.test(type)) return 'number'
-  if (type === 'date' || type === 'timestamp') return 'date'
+  if (type === 'date' || type.endsWith('timestamp')) return 'date'
   return type === 'boolean' ? type : type === 'map' || type === 'struct' ? null : 'text'
 }
 
@@ -142,5 +155,5 @@ function columnsFor(types: ReadonlyMap<string, string>): number {
   const leaves = [...types].filter(([, type]) => type !== 'struct')
   if (leaves.length > COLUMNS_MAX)
     throw invalid(`the column ${leaves[COLUMNS_MAX]![0]} is beyond the ${COLUMNS_MAX} that a table has for JSON`, INFER_HINT)
-  return Math.min(COLUMNS_MAX, leaves.length + leaves.filter(([, type]) => type === 'timestamp').length)
+  return Math.min(COLUMNS_MAX, leaves.length + leaves.filter(([, type]) => type.endsWith('timestamp')).length)
 }

@@ -12,6 +12,10 @@ export interface Hint {
   readonly scale?: number
   /** For a STRING column that takes only scalars, so that a list stays a list. `time`: they are times of day. */
   readonly scalars?: 'any' | 'time'
+  /** Set for times without a zone. */
+  readonly isLocal?: true
+  /** Set by a `!` after the type: the field is no list, so a null is enough to add its column. */
+  readonly isScalar?: true
   /** Set if the hint comes from the schema in the message, not from the config. */
   readonly isDeclared?: true
 }
@@ -37,7 +41,10 @@ const named: ReadonlyMap<string, Omit<Hint, 'path'>> = new Map([
   ['bigint', { type: 'long' }],
   ['float', { type: 'float' }],
   ['double', { type: 'double' }],
+  ['boolean', { type: 'boolean' }],
+  ['date', { type: 'date' }],
   ['timestamp', { type: 'timestamp' }],
+  ['local-timestamp', { type: 'timestamp', isLocal: true }],
   ['epoch-seconds', { type: 'timestamp', encoding: 'seconds' }],
   ['epoch-millis', { type: 'timestamp', encoding: 'millis' }],
   ['epoch-micros', { type: 'timestamp', encoding: 'micros' }],
@@ -90,14 +97,19 @@ export function parseHints(text: string): Hint[] | string {
 }
 
 function typeOf(name: string): Omit<Hint, 'path'> | null {
+  if (/[^!]!$/.test(name)) {
+    const scalar = typeOf(name.slice(0, -1))
+    return scalar === null || scalar.type === 'map' ? null : { ...scalar, isScalar: true }
+  }
   const type = parsedDecimalType(name.replace(/^base64-/, ''))
   if (type === null) return named.get(name) ?? null
   return name.startsWith('base64-') ? { type, encoding: 'base64' } : { type }
 }
 
 /** Whether release 0.11.0 reads these hints. If it does not know one, it ignores all. */
-export function areOldHints(hints: readonly Hint[]): boolean {
-  return hints.length <= oldHintsMax && hints.every(({ type, scalars }) => type !== 'integer' && type !== 'float' && scalars === undefined)
+export function areOldHints(text: string): boolean {
+  const pairs = pairsIn(text)
+  return pairs.length <= oldHintsMax && !pairs.some(([, type]) => /^(int|float|boolean|string|date|time|local-timestamp)$|!$/.test(type))
 }
 
 /** Whether the field is one STRING column, in which lists and objects are JSON text. */

@@ -3,6 +3,7 @@
  * as it was written. That saves printing it back. A missing bit only costs time, but a wrong one stores wrong bytes.
  */
 import { style } from '../json/json-strings.ts'
+import { isDecimal } from '../decimal-type.ts'
 import type { LeafType } from '../leaf-column.ts'
 import { zoneOf } from './time-zones.ts'
 import { epochPlaces, timeLayoutOf } from './times.ts'
@@ -45,7 +46,7 @@ export function proofTestOf(type: LeafType, spelling: string, unit: string | und
   const name = quoted ?? spelling
   const whole = hasBit(quoted === undefined ? numberProof.plain : numberProof.quoted)
   if (type === 'long' || type === 'integer' || type === 'boolean') return name === 'plain' ? whole : never
-  if (type === 'double') return doubleTest(spelling)
+  if (type === 'double' || isDecimal(type)) return fractionTest(spelling)
   if (type === 'date') return (unit === undefined ? name === 'plain' || name === 'date' : unit === 'days' && name === unit) ? whole : never
   if (type !== 'timestamp') return never
   if (unit !== undefined) return name === unit && epochPlaces.has(unit) ? whole : never
@@ -58,7 +59,7 @@ function textTest(spelling: string): ProofTest {
   return name === undefined ? never : hasBit(style[name as keyof typeof style] << (orJson === undefined ? 0 : textProof.orJsonShift))
 }
 
-function doubleTest(spelling: string): ProofTest {
+function fractionTest(spelling: string): ProofTest {
   if (spelling === 'plain' || spelling === 'float' || spelling === 'java') return hasBit(numberProof[spelling])
   const places = /^\d\d?$/.test(spelling) ? Number(spelling) : Infinity
   return places <= fixedPlacesMax ? hasBit(1 << (numberProof.fixedShift + places)) : never

@@ -290,10 +290,11 @@ export class Slots {
    * Finds or adds the column of a field. If its type differs from the hint, it is left to earlier rows and the field gets another column.
    */
   #nodeOf(parent: FieldNode, field: string, name: string, value: JsonValue): FieldNode | MissReason | null {
-    const shape = value.hasScalar ? this.#shapeOf(value, name, parent.path.length + 1) : null
+    const hint = hintFor(this.#hints, name)
+    const hasShape = value.hasScalar || (hint?.isScalar === true && value.kind === kind.null)
+    const shape = hasShape ? this.#shapeOf(value, name, parent.path.length + 1) : null
     const node = this.#schema.inferred(parent, field, shape)
     if (!(node instanceof FieldNode)) return node
-    const hint = hintFor(this.#hints, name)
     let inner = node
     while (inner.type === 'list' && !isTextHint(hint)) inner = inner.element
     if (hint === undefined || hint.type === inner.type) return node
@@ -342,6 +343,8 @@ export class Slots {
     slot.column = this.#leafOf(node)
     const onTime = hint?.isDeclared === true ? undefined : (found: TimeKind): void => this.#noteZone(slot, found)
     slot.read = scalarReader(slot.column.type, hint, onTime)
+    if (node.isNew && (hint?.isLocal === true || hint?.scalars === 'time'))
+      this.#schema.noteSqlType(node, hint.isLocal ? 'TIMESTAMP' : 'TIME')
     if (hint?.scalars === 'time') slot.read = clockReader(isTime => this.#schema.noteSqlType(node, isTime ? 'TIME' : 'plain'))
     return slot
   }

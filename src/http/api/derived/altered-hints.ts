@@ -14,7 +14,8 @@ const STATED: readonly (readonly [hint: RegExp, type: RegExp])[] = [
   [/^base64$/, /^BLOB$/],
   [/^(big)?int$/, /^(\w+INT|U?INTEGER)$/],
   [/^(float|double)$/, /^(FLOAT|DOUBLE)$/],
-  [/^(timestamp|epoch-\w+)$/, /^(TIMESTAMP|DATE)/],
+  [/^boolean$/, /^BOOLEAN$/],
+  [/^(date|(local-)?timestamp|epoch-\w+)$/, /^(TIMESTAMP|DATE)/],
 ]
 
 /**
@@ -46,7 +47,8 @@ function numberHint(former: string, type: string): string | undefined {
   return former === 'text' ? ['bigint', 'double'].find(hint => states(hint, type)) : undefined
 }
 
-function states(hint: string, type: string): boolean {
+function states(written: string, type: string): boolean {
+  const hint = written.replace(/!$/, '')
   return holdsDecimal(hint.replace('base64-', ''), type.toLowerCase()) || STATED.some(([a, b]) => a.test(hint) && b.test(type))
 }
 

@@ -56,8 +56,11 @@ function jsonOf(outline: Outline, path: readonly string[], hints: readonly Hint[
 }
 
 /** Returns a value that a hint accepts. */
-function fitting({ type, encoding, scalars }: Hint): string {
+function fitting({ type, encoding, scalars, isLocal }: Hint): string {
+  if (isLocal === true) return '"1970-01-01T00:00:00"'
   if (scalars === 'time') return '"00:00:00"'
+  if (type === 'boolean') return 'false'
+  if (type === 'date' && encoding === undefined) return '"1970-01-01"'
   if (encoding === 'base64') return '"AA=="'
   if (type === 'string' || (type === 'timestamp' && encoding === undefined)) return SCALARS[type]
   return '0'
