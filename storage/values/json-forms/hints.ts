@@ -28,6 +28,8 @@ export type HintPair = readonly [path: string, type: string]
 export const HINTS = 'bayou.value.json.hints'
 
 const hintsMax = 1000
+/** Hints with `*`, which take longer to match. */
+const patternsMax = 100
 /** The most that release 0.11.0 reads. */
 const oldHintsMax = 100
 const pathLengthMax = 300
@@ -77,6 +79,7 @@ export function pairOf(item: string): HintPair {
 export function parseHints(text: string): Hint[] | string {
   const items = hintItems(text)
   if (items.length > hintsMax) return `must have at most ${hintsMax} hints`
+  if (items.filter(item => item.includes('*')).length > patternsMax) return `must have at most ${patternsMax} hints with *`
   const hints: Hint[] = []
   for (const item of items) {
     const colon = item.lastIndexOf(':')

@@ -42,7 +42,7 @@ test('with an exclamation mark, a null is enough for a column', () => {
   const hints = 'a:text,b:text!,c:local-timestamp!,d:date!,e:boolean!'
   const leaves = ['b string', 'c timestamp TIMESTAMP', 'd date', 'e boolean']
   assert.deepEqual(leavesOf(hints, ['{"a":null,"b":null,"c":null,"d":null,"e":null}', '{"d":"2026-03-01","e":true}']), leaves)
-  for (const text of ['a:map!', 'a:text!!', 'a:!']) assert.equal(typeof parseHints(text), 'string', text)
+  for (const text of ['a:map!', 'a:text!!', 'a:!', Array(101).fill('*:text').join()]) assert.equal(typeof parseHints(text), 'string', text)
 })
 
 test('decimals of any length come back as they were written', async () => {
