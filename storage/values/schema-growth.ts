@@ -40,6 +40,8 @@ export interface GrowthLimits {
   readonly widens?: boolean
   /** Set if release 0.10.0 or an earlier one has typed the table, for which numbers in quotes and local times were texts. */
   readonly hasOldRules?: boolean
+  /** With `widens`: whether JSON gets columns of money, codes make a column text, and names that differ in case share a column. */
+  readonly hasNewRules?: boolean
   /** See `RecordFormats`. */
   readonly mayRollBack?: boolean
   /** For a derived topic: the SQL types of its query, which count whatever the values look like. */
@@ -70,7 +72,7 @@ export class ValueSchema {
   hasCutSchema = false
   /** The objects of JSON with a field for which no column was left. */
   readonly gaps = new Set<FieldNode>()
-  /** The fields of JSON that were an empty object or array, and had no column. */
+  /** The fields of JSON without a column of their own that lack no value: empty objects and arrays, and those that use a `namesake`. */
   readonly empties: { readonly parent: FieldNode; readonly field: string }[] = []
   /** The dotted names of the fields with strays: values that went to a sibling column (`json-forms/strays.ts`). */
   readonly moved = new Set<string>()
@@ -78,6 +80,7 @@ export class ValueSchema {
   /** Whether a field keeps one column while its type widens. */
   readonly widens: boolean
   readonly mayRollBack: boolean
+  readonly hasNewRules: boolean
   /** Set once it is certain that a new struct will become text, so that the file is encoded again. */
   losesStructs = false
   #isCrowded = false
@@ -100,6 +103,7 @@ export class ValueSchema {
     const { columnsMax, isFixed = false, maps = [], widens = false, declaredMax = widens ? declaredColumnsMax : 0, isWatched } = limits
     this.missed = new MissedFields(isWatched)
     this.widens = widens
+    this.hasNewRules = widens && limits.hasNewRules === true
     this.mayRollBack = limits.mayRollBack === true
     this.#columnsMax = columnsMax
     this.#declaredMax = Math.max(columnsMax, declaredMax)
@@ -165,6 +169,13 @@ export class ValueSchema {
     if (type === null) return null
     if (parent !== this.root && this.#maps.has(parent)) return 'map'
     return this.#withinLimit(parent, field, name, type)
+  }
+
+  /** Returns the leaf of another field whose name differs only in case, if `field` has no column of its own. */
+  namesake(parent: FieldNode, field: string): FieldNode | null {
+    if (!this.hasNewRules || parent.byField.has(field)) return null
+    const there = parent.children.get(columnName(field, parent === this.root).toLowerCase())
+    return there?.owner?.toLowerCase() === field.toLowerCase() && there.leaf >= 0 && !there.isStated && !there.isDeclared ? there : null
   }
 
   /** Returns the column `<name>_<shapeName>` for values of JSON that the column `main` cannot hold, and adds it if it is missing. */

@@ -6,7 +6,7 @@
 /** The type that stores each. `TIMESTAMP` is a time without a zone, stored as if it were in UTC. */
 const storedTypes = { TIMESTAMP: 'timestamp', TIME: 'string', INTERVAL: 'string', JSON: 'string' } as const
 
-/** `plain`: the column has had values of several SQL types, such as times with and without a zone, so SQL reads it as it is stored. */
+/** `plain`: the column has had values of several SQL types, such as times with and without a zone, or numbers and codes, so SQL reads it as it is stored. */
 export type SqlType = keyof typeof storedTypes | 'plain'
 
 /** A field by the names that its producer writes, with its SQL type. The members of a list's objects are directly below that list. */

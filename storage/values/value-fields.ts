@@ -141,6 +141,11 @@ export function leafTypeAt(fields: readonly ValueField[], path: ColumnPath): Lea
   return typeof type === 'object' || type === 'other' ? undefined : type
 }
 
+export function columnAt(fields: readonly ValueField[], path: ColumnPath): ValueField | undefined {
+  const siblings = typeAt(fields, path.slice(0, -1))
+  return typeof siblings === 'object' ? siblings.find(({ name }) => name === path.at(-1)) : undefined
+}
+
 /** The type of the column with this path. For the empty path it is `fields`. */
 export function typeAt(fields: ValueField['type'] | undefined, [name, ...rest]: ColumnPath): ValueField['type'] | undefined {
   if (name === undefined) return fields

@@ -10,10 +10,11 @@ import type { Typing } from '../../delta/typing.ts'
 import { isJsonShape, shapeNameOf } from '../../values/auto/winning-types.ts'
 import { idMapsIn, parseMarks, pathText } from '../../values/auto/marks.ts'
 import { isCandidateMark, joinedCandidateMarks, parsedCandidateMark, candidateKey } from '../../values/auto/candidate-marks.ts'
-import { jsonTextShape, localShape } from '../../values/auto/candidate-types.ts'
+import { areManyCodes, codeShape, jsonTextShape, localShape } from '../../values/auto/candidate-types.ts'
 import type { CandidateType, CandidateMark } from '../../values/auto/candidate-types.ts'
-import { typeAt } from '../../values/value-fields.ts'
-import type { ValueField } from '../../values/value-fields.ts'
+import { idRank, idRankOf } from '../../values/ids.ts'
+import { columnAt, groupKind, typeAt } from '../../values/value-fields.ts'
+import type { ColumnPath, ValueField } from '../../values/value-fields.ts'
 
 /** Maximum number of replaced column types that are remembered. */
 const FORMER_MAX = 256
@@ -21,7 +22,7 @@ const FORMER_MAX = 256
 const marksByFile = new WeakMap<TableFile, readonly CandidateMark[]>()
 
 /**
- * Returns the winning types: the candidate types that are to replace the current type of their column. An object with ids as keys becomes text. `former` lists the types that were
+ * Returns the winning types: the candidate types that are to replace the current type of their column. `former` lists the types that were
  * replaced before. It is undefined if release 0.3.0 typed the table, whose STRING columns do not change by the count of rows.
  */
 export function winningTypesIn(
@@ -30,15 +31,16 @@ export function winningTypesIn(
   { former, rules }: Pick<Typing, 'former' | 'rules'>,
 ): CandidateType[] {
   const files = all.filter(isTyped)
-  const ofIds = idMapsIn(rules === undefined ? [] : marksIn(files)).filter(
-    path => path.length > 0 && typeof typeAt(columns, path) === 'object',
-  )
+  const ofIds = idMapsIn(rules === undefined ? [] : marksIn(files)).flatMap(path => {
+    const shape = shapeForIds(columnAt(columns, path)?.type)
+    return shape === null ? [] : { path, shape }
+  })
   // The bounds of timestamps are rounded up by a millisecond.
   const newestMs = files.reduce((ms, file) => Math.max(ms, newestRecordMs(file) - 1), -1)
   const marks = joinedCandidateMarks(files.flatMap(candidateMarksOf))
   const winners = [...Map.groupBy(marks, ({ path }) => pathText(path)).values()].flatMap(ofColumn => {
-    const type = typeAt(columns, ofColumn[0]!.path)
-    if (type === undefined || ofIds.some(path => path.every((name, i) => name === ofColumn[0]!.path[i]))) return []
+    const { type, sqlType } = columnAt(columns, ofColumn[0]!.path) ?? {}
+    if (type === undefined || ofIds.some(({ path }) => path.every((name, i) => name === ofColumn[0]!.path[i]))) return []
     const candidates = ofColumn.filter(({ shape }) => isJsonShape(shape) && shape !== shapeNameOf(type))
     // The type that the newest message's schema declares wins, unless it was replaced before. Otherwise producers with two schemas would
     // flip the column back and forth.
@@ -46,11 +48,25 @@ export function winningTypesIn(
       mark => mark.kind === 'newest' && mark.number >= newestMs && former?.includes(candidateKey(mark)) !== true,
     )
     const [most] = candidates.filter(({ kind }) => kind === 'rows').sort((a, b) => b.number - a.number)
-    const mayPass = type !== 'string' || (most?.shape === localShape ? rules : former) !== undefined
-    const winner = declared ?? (mayPass && most !== undefined && leads(most, files, type) ? most : undefined)
+    const codes = candidates.find(
+      mark => mark.shape === codeShape && areManyCodes(mark.number, mark.number + ownRows(mark.path, files, type)),
+    )
+    // A STRING column that codes have won is `plain`.
+    const mayPass = type !== 'string' || (sqlType !== 'plain' && (most?.shape === localShape ? rules : former) !== undefined)
+    const winner = declared ?? codes ?? (mayPass && most !== undefined && leads(most, files, type) ? most : undefined)
     return winner === undefined ? [] : { path: winner.path, shape: winner.shape }
   })
-  return [...winners, ...ofIds.map(path => ({ path, shape: jsonTextShape }))]
+  return [...winners, ...ofIds]
+}
+
+/**
+ * Returns the type for a struct that has ids as keys, or null if it stays. A query of its other fields must keep its meaning, so it becomes a
+ * map only if these are strings, and JSON text only if it has none.
+ */
+function shapeForIds(type: ValueField['type'] | undefined): string | null {
+  if (typeof type !== 'object' || groupKind(type) !== 'struct') return null
+  const named = type.filter(({ name }) => idRankOf(name) === idRank.none)
+  return named.length === 0 ? jsonTextShape : named.every(field => field.type === 'string') ? 'map_string_string' : null
 }
 
 /** Returns the list of replaced types after a swap: `former`, and the types that lose to `winners`. `columns` are those before the swap. */
@@ -65,6 +81,12 @@ export function formerAfter(former: Typing['former'], winners: readonly Candidat
  * types differ by about that much, and would otherwise flip the column back and forth. A single row is never enough.
  */
 function leads({ path, number: rows }: CandidateMark, files: readonly TableFile[], type: ValueField['type']): boolean {
+  const own = ownRows(path, files, type, rows)
+  return rows - own > Math.sqrt(rows + own)
+}
+
+/** Counts the rows that have the column's current type, until there are `enough`. */
+function ownRows(path: ColumnPath, files: readonly TableFile[], type: ValueField['type'], enough = Infinity): number {
   let own = 0
   for (const file of files) {
     const counts = candidateMarksOf(file).filter(mark => mark.kind === 'rows' && pathText(mark.path) === pathText(path))
@@ -73,9 +95,9 @@ function leads({ path, number: rows }: CandidateMark, files: readonly TableFile[
     // Without statistics, all rows without a candidate type count for the current type. A STRING column also holds the values of its
     // candidate types, so these are subtracted.
     own += Math.max(0, (file.records ?? Infinity) - (nulls ?? 0) - (nulls === undefined || type === 'string' ? others : 0))
-    if (own >= rows) return false
+    if (own >= enough) break
   }
-  return rows - own > Math.sqrt(rows + own)
+  return own
 }
 
 function candidateMarksOf(file: TableFile): readonly CandidateMark[] {

@@ -3,11 +3,12 @@ import type { LeafType } from '../leaf-column.ts'
 import { listStep, mapStep } from '../repeats.ts'
 import { ownerOf } from '../value-fields.ts'
 import type { ValueField } from '../value-fields.ts'
-import { jsonTextShape, localShape } from './candidate-types.ts'
+import { codeShape, jsonTextShape, localShape } from './candidate-types.ts'
 import type { CandidateType } from './candidate-types.ts'
 
 const withSqlTypes = new Map<string, Pick<ValueField, 'type' | 'sqlType'>>([
   [localShape, { type: 'timestamp', sqlType: 'TIMESTAMP' }],
+  [codeShape, { type: 'string', sqlType: 'plain' }],
   [jsonTextShape, { type: 'string', sqlType: 'JSON' }],
 ])
 

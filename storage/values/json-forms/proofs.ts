@@ -2,8 +2,8 @@
  * The *proof* of a scalar is a word in which its reader sets a bit for each *spelling* (`scalar-printers.ts`) that is sure to print the value
  * as it was written. That saves printing it back. A missing bit only costs time, but a wrong one stores wrong bytes.
  */
+import { digitsOf, isDecimal } from '../decimal-type.ts'
 import { style } from '../json/json-strings.ts'
-import { isDecimal } from '../decimal-type.ts'
 import type { LeafType } from '../leaf-column.ts'
 import { zoneOf } from './time-zones.ts'
 import { epochPlaces, timeLayoutOf } from './times.ts'
@@ -46,6 +46,7 @@ export function proofTestOf(type: LeafType, spelling: string, unit: string | und
   const name = quoted ?? spelling
   const whole = hasBit(quoted === undefined ? numberProof.plain : numberProof.quoted)
   if (type === 'long' || type === 'integer' || type === 'boolean') return name === 'plain' ? whole : never
+  if (isDecimal(type) && quoted === String(digitsOf(type).scale)) return whole
   if (type === 'double' || isDecimal(type)) return fractionTest(spelling)
   if (type === 'date') return (unit === undefined ? name === 'plain' || name === 'date' : unit === 'days' && name === unit) ? whole : never
   if (type !== 'timestamp') return never

@@ -2,7 +2,7 @@
  * Finds or adds the columns for the values of JSON documents. A *slot* is a place in documents, with the leaf columns that its values go
  * to. A *stray* is a value that the column of its field cannot hold, even with a wider type; it goes to a *sibling* column `<name>_<type>`.
  */
-import { localShape } from '../auto/candidate-types.ts'
+import { codeShape, localShape } from '../auto/candidate-types.ts'
 import type { SchemaUse } from '../auto/candidate-types.ts'
 import { FieldNode, nodesBelow, shapeName } from '../field-node.ts'
 import type { Shape } from '../field-node.ts'
@@ -21,7 +21,8 @@ import type { Hint } from './hints.ts'
 import { IdKeys } from './id-keys.ts'
 import { hasOnlyIds, hasScalar, treeOf } from './json-tree.ts'
 import type { JsonValue } from './json-tree.ts'
-import { clockReader, isNumeric, newScan, scalarReader, scalarType, scanTime } from './scalar-readers.ts'
+import { clockReader, isNumeric, newScan, readMoney, scalarReader, scalarType, scanTime, shortText } from './scalar-readers.ts'
+import { isCode, isMoney, moneyType } from './quoted-values.ts'
 import { Slot, newMember } from './slot.ts'
 import type { Member } from './slot.ts'
 import { holds, strayShape } from './strays.ts'
@@ -79,6 +80,8 @@ export class Slots {
   readonly #scan = newScan()
   #bytes: Buffer = Buffer.alloc(0)
   #hasGrown = false
+  /** Whether the document of `discover` may bring columns of money. The strings of keys and of a database are meant as text. */
+  #findsMoney = false
 
   constructor(schema: ValueSchema, columns: TypedColumns, { hints, isAuto = false, parent = schema.root, payload }: SlotOptions) {
     this.#schema = schema
@@ -97,6 +100,10 @@ export class Slots {
     return this.#schema.mayRollBack
   }
 
+  get #hasNewRules(): boolean {
+    return this.takesStrays && this.#schema.hasNewRules && this.root.depth === 0 && this.documents === 'object'
+  }
+
   /** To be called for each document. */
   countRecord(): void {
     if (this.documents !== 'object') this.#schema.candidates.countUse(this.#use)
@@ -109,7 +116,9 @@ export class Slots {
     const visit = (): void => {
       for (const { object, field, start: at } of news) this.#visitMember(object, field, treeOf(bytes, at, end))
     }
-    if (this.documents !== 'bare' && isChangeEvent(bytes, skipPrelude(bytes, start, end), end)) this.#schema.asDeclared(visit)
+    const isChange = this.documents !== 'bare' && isChangeEvent(bytes, skipPrelude(bytes, start, end), end)
+    this.#findsMoney = this.#hasNewRules && !isChange
+    if (isChange) this.#schema.asDeclared(visit)
     else visit()
     if (!this.#hasGrown) return
     this.#collect(this.root)
@@ -167,11 +176,42 @@ export class Slots {
     else if (slot.item !== null) for (const item of value.items) this.#visit(slot.item, item.value)
   }
 
-  #visitMember(object: Slot, field: string, value: JsonValue): void {
+  #visitMember(object: Slot, written: string, value: JsonValue): void {
+    const field = this.#mainFieldOf(object, written, value)
     const slot = this.#member(object, field, value)
     if (slot === null) return
+    if (field !== written) this.#addAlias(object, written, object.members.get(field)!, value)
     const isStray = this.takesStrays && !object.members.get(field)!.isDeclared && !holds(slot, this.#bytes, value, this.#widens)
     this.#visit((isStray ? this.#sibling(object, field, slot, value) : null) ?? slot, value)
+  }
+
+  /** Returns the field whose column takes the values of `field`: another one if their names differ only in case. */
+  #mainFieldOf(object: Slot, field: string, value: JsonValue): string {
+    const alias = object.aliases?.get(field)
+    if (alias !== undefined) return alias.field
+    const mayShare = this.#hasNewRules && !object.members.has(field) && value.items.length === 0
+    return (
+      (mayShare && hintFor(this.#hints, object.nameOf(field)) === undefined ? this.#schema.namesake(object.node, field)?.owner : null) ??
+      field
+    )
+  }
+
+  #addAlias(object: Slot, field: string, member: Member, value: JsonValue): void {
+    if (object.aliases?.has(field) === true) return
+    ;(object.aliases ??= new Map()).set(field, member)
+    const shape = value.hasScalar ? this.#shapeOf(value, object.nameOf(field), object.depth + 1) : (member.slot!.node.type as LeafType)
+    ;(member.aliases ??= new Map()).set(field, shape)
+    // The file is backfilled if the field gets a column of its own.
+    this.#schema.empties.push({ parent: object.node, field })
+  }
+
+  /** Gives the aliases of a member their own columns in the next attempt, because an object has had it twice. Returns false if none is left. */
+  separate({ parent, aliases }: Member): boolean {
+    const nodes = Array.from(aliases ?? [], ([field, shape]) => this.#schema.inferred(parent, field, shape))
+    if (nodes.some(node => node instanceof FieldNode)) this.#schema.encodeAgain()
+    if (nodes.every(node => node instanceof FieldNode)) return true
+    this.#schema.gaps.add(parent)
+    return false
   }
 
   readonly #widens = (column: FieldNode, type: LeafType): boolean => this.#schema.widerType(column, type) !== null
@@ -193,11 +233,18 @@ export class Slots {
       const areNumbers = [main, sibling.slot!].every(hasNumbers)
       // Nor is an empty value, or NaN, which pandas has for a missing value of any type.
       const counts = !areNumbers && value.hasScalar && !isNanAt(this.#bytes, value.start)
-      const name = shape === 'timestamp' && sibling.slot!.node.sqlType === 'TIMESTAMP' ? localShape : shapeName(shape)
+      const isLocal = shape === 'timestamp' && sibling.slot!.node.sqlType === 'TIMESTAMP'
+      const name = isLocal ? localShape : shape === 'string' && this.#isCode(main.node, value) ? codeShape : shapeName(shape)
       if (counts && !isRefused && (isMap || this.#mayPass(main))) this.#schema.candidates.count(main.node, name)
       return sibling.slot
     }
     return null
+  }
+
+  /** A column that has fractions is one of quantities, whatever its strays look like. */
+  #isCode(column: FieldNode, { kind: found, start, end }: JsonValue): boolean {
+    const mayHaveCodes = column.type === 'long' || column.type === 'decimal(38,0)' || isMoney(column)
+    return this.#hasNewRules && mayHaveCodes && found === kind.string && isCode(shortText(this.#bytes, start, end, this.#scan))
   }
 
   #newSibling(object: Slot, field: string, node: FieldNode): Member | null {
@@ -275,7 +322,7 @@ export class Slots {
     if (slot?.node.type === 'string' && this.#mayPass(slot)) this.#watchText(slot)
     const isJsonText = slot?.node.type === 'string' && isNew && value.items.length > 0 && this.#mayPass(slot)
     if (isJsonText) this.#schema.noteSqlType(slot.node, 'JSON')
-    if (slot !== null && isNumeric(slot.node.type) && this.#mayPass(slot)) this.#watchNumbers(slot)
+    if (slot !== null && isNumeric(slot.node.type) && !isMoney(slot.node) && this.#mayPass(slot)) this.#watchNumbers(slot)
     if (slot === null && known === undefined && object.members.size >= strangersMax) return null
     const member = known ?? newMember(object, field)
     object.members.set(field, member)
@@ -311,7 +358,11 @@ export class Slots {
     if (value.kind === kind.array && name === connectFields && !this.takesStrays) return 'string'
     if (value.kind === kind.array) return { element: this.#shapeOf(first!, name, depth + 2) }
     if (hint !== undefined && hint.type !== 'map') return hint.type
-    if (first === undefined) return scalarType(this.#bytes, value.start, value.end, this.#scan)
+    if (first === undefined) {
+      const mayBeMoney = this.#findsMoney && value.kind === kind.string
+      const money = mayBeMoney ? moneyType(shortText(this.#bytes, value.start, value.end, this.#scan)) : null
+      return money ?? scalarType(this.#bytes, value.start, value.end, this.#scan)
+    }
     if (hint === undefined) return hasOnlyIds(value) ? 'string' : 'struct'
     return { key: 'string', value: this.#shapeOf(first, `${name}.*`, depth + 2) }
   }
@@ -342,7 +393,7 @@ export class Slots {
     const slot = new Slot(node, name, hint)
     slot.column = this.#leafOf(node)
     const onTime = hint?.isDeclared === true ? undefined : (found: TimeKind): void => this.#noteZone(slot, found)
-    slot.read = scalarReader(slot.column.type, hint, onTime)
+    slot.read = this.#hasNewRules && hint === undefined && isMoney(node) ? readMoney : scalarReader(slot.column.type, hint, onTime)
     if (node.isNew && (hint?.isLocal === true || hint?.scalars === 'time'))
       this.#schema.noteSqlType(node, hint.isLocal ? 'TIMESTAMP' : 'TIME')
     if (hint?.scalars === 'time') slot.read = clockReader(isTime => this.#schema.noteSqlType(node, isTime ? 'TIME' : 'plain'))
