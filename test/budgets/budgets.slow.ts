@@ -30,7 +30,7 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'replay of 100,000 records, by partitions': [[5, 8, 27, 5900], [50, 8, 27, 5900]],
   'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
   'findings of the doctor, by topics whose records are only in their tables': [[3, 9, 20, 12], [30, 16, 75, 72]],
-  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 31500, 31500, 800], [200, 54500, 54500, 1750]],
+  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 31500, 31500, 800], [200, 55500, 55500, 1750]],
   'an hour of the eighth day, by kB/s': [[50, 660, 980, 1070], [500, 2100, 4300, 7300]],
 }
 

@@ -167,7 +167,8 @@ export const scenes = {
     const idle = async (minutes: number): Promise<void> => {
       const endMs = bucket.env.nowMs + minutes * MINUTE_MS
       const group = async (n: number): Promise<void> => {
-        await bucket.clock.sleep(bucket.env.below(5000))
+        // Commits that come together share a read of the journal, so they are spread evenly.
+        await bucket.clock.sleep((n * 5000) / (size / 10))
         while (bucket.env.nowMs < endMs) await Promise.all([commit(bucket, `group-${n}`, topics[n]!, 1, 1), bucket.clock.sleep(5000)])
       }
       await Promise.all(upTo(size / 10).map(group))
