@@ -6,7 +6,7 @@ import type { Load } from '../cost/sizing.ts'
 import { wholeNumber, withChoices } from './arguments.ts'
 import { usageError } from './failure.ts'
 
-export interface LoadOptions extends Partial<Pick<Load, 'tables' | 'values' | 'retentionHours'>> {
+export interface LoadOptions extends Partial<Pick<Load, 'tables' | 'values' | 'retentionHours' | 'brokers'>> {
   /** Bytes a second. */
   readonly in?: number
   readonly out?: number
@@ -28,19 +28,27 @@ export function addLoadOptions(command: Command): Command {
       ),
       Object.keys(cpuSecondsPerGB.tables),
     ),
-    new Option('--retention-hours <hours>', 'how long the tables retain records (default: 24)').argParser(count),
+    new Option('--retention-hours <hours>', 'how long the tables retain records (default: forever, priced after a year)').argParser(count),
+    new Option('--brokers <number>', 'number of brokers to price (default: as many as the load needs)').argParser(count),
   ])
     command.addOption(option.conflicts(['metrics', 'store', 'seconds', 'url', 'broker']))
   return command
 }
 
 export function hasLoad(options: LoadOptions): boolean {
-  return (options.in ?? options.out ?? options.tables ?? options.values ?? options.retentionHours) !== undefined
+  return (options.in ?? options.out ?? options.tables ?? options.values ?? options.retentionHours ?? options.brokers) !== undefined
 }
 
-export function loadOf({ in: rate = 0, out = rate, tables = 1, values = 'json', retentionHours = 24 }: LoadOptions): Load {
+export function loadOf({
+  in: rate = 0,
+  out = rate,
+  tables = 1,
+  values = 'json',
+  retentionHours = null,
+  brokers = null,
+}: LoadOptions): Load {
   if (rate === 0) throw usageError('sizing a cluster requires --in with a rate above 0, such as --in 100MB/s')
-  return { inBytesPerSecond: rate, outBytesPerSecond: out, tables, values, retentionHours }
+  return { inBytesPerSecond: rate, outBytesPerSecond: out, tables, values, retentionHours, brokers }
 }
 
 /** Returns bytes a second. The case of the unit matters, because Mb would be bits. */

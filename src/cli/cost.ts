@@ -6,7 +6,8 @@ import { ApiError } from '../http/api/contract/api-error.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { openExistingStore } from '../../storage/objects/open-store.ts'
 import { LaneStoreError } from '../../storage/recovery/lane-store-label.ts'
-import { billsAsJson, monthSeconds, monthlyBill } from '../cost/bill.ts'
+import { billsAsJson, monthlyBill, yearSeconds } from '../cost/bill.ts'
+import type { Usage } from '../cost/bill.ts'
 import { storePrices } from '../cost/prices.ts'
 import { costReport } from '../cost/report.ts'
 import { sizingReport } from '../cost/sizing-report.ts'
@@ -87,18 +88,20 @@ export function printCost(options: CostOptions, host: SessionHost): Promise<numb
         host.out(
           costReport(usage, sources.join(' and '), setup, {
             busiest: observed?.busiest,
-            notes: [...growthLines(growthBytesPerDay ?? 0), ...lacks],
+            notes: [...growthLines(usage, growthBytesPerDay ?? 0), ...lacks],
           }),
         ),
     )
   })
 }
 
-function growthLines(bytesPerDay: number): string[] {
+function growthLines(usage: Usage, bytesPerDay: number): string[] {
   if (bytesPerDay === 0) return []
-  const { storage } = monthlyBill({ seconds: 1, requests: [], storedBytes: (bytesPerDay * monthSeconds) / 86_400 }, storePrices[0])
+  const storedBytes = (usage.storedBytes ?? 0) + (bytesPerDay * yearSeconds) / 86_400
+  const { storage, total } = monthlyBill({ ...usage, storedBytes }, storePrices[0])
   return [
-    `Topics without a retention limit grow by ${bytesText(bytesPerDay)} a day, which raises the bill by $${storage.toFixed(2)} every month (${storePrices[0].name}).`,
+    `Topics without a retention limit grow by ${bytesText(bytesPerDay)} a day.`,
+    `After a year, storage costs $${storage.toFixed(2)} a month, and the total is $${total.toFixed(2)} (${storePrices[0].name}).`,
     'The console shows the growth of each topic. To limit one, set its retention.ms.',
   ]
 }

@@ -31,6 +31,7 @@ export interface Bill {
 }
 
 export const monthSeconds = 30 * 86_400
+export const yearSeconds = 365 * 86_400
 const GB = 1e9
 
 export function monthlyBill({ seconds, requests, storedBytes, zoneBytes = 0 }: Usage, prices: StorePrices): Bill {

@@ -3,6 +3,7 @@ import { WINDOW_COMMITS_MAX, WINDOW_MAX_MS, windowBudgetBytes } from '../../stor
 import { GATHERED_PER_LIMIT, WORTHWHILE_FLUSH_BYTES } from '../../storage/flush-sizes.ts'
 import { partBytes } from '../../storage/limits.ts'
 import type { Config } from '../config/settings.ts'
+import { yearSeconds } from './bill.ts'
 import type { RequestCount } from './bill.ts'
 import { flushOf } from './sizing.ts'
 import type { Load, Sizing } from './sizing.ts'
@@ -23,10 +24,10 @@ const ROUNDS = { rewrites: 2, writes: 0.5, reads: 2 }
 /** A clean-up lists and writes, and each commit is read for a checkpoint and at both ends of the stream window. */
 const CLEAN_UP = { seconds: 600, writes: 4, readsPerCommit: 3 }
 
-/** Returns the requests of one second, and the bytes in the store once retention has begun. */
+/** Returns the requests of one second, and the bytes in the store once retention has begun, or else after a year. */
 export function sizedTables(
   load: Load,
-  { brokers, shardsPerTable }: Sizing,
+  { brokers, shardsPerTable }: Pick<Sizing, 'brokers' | 'shardsPerTable'>,
   config: Config,
 ): { requests: RequestCount[]; storedBytes: number } {
   const { inBytesPerSecond: bytes, tables, retentionHours } = load
@@ -53,9 +54,11 @@ export function sizedTables(
   const mergedBytes = parquetBytes * merge.rewrites
   const cleanUps = Math.min(tables / CLEAN_UP.seconds, commits / CLEAN_UP.writes)
 
-  const [liveSeconds, removedSeconds] = [retentionHours * 3600, config['table.deleted.file.retention.ms'] / 1000]
+  const liveSeconds = retentionHours === null ? yearSeconds : retentionHours * 3600
+  const removedSeconds = config['table.deleted.file.retention.ms'] / 1000
+  const expiredBytes = retentionHours === null ? 0 : parquetBytes
   // Each merge removes a copy of a byte, and so does retention.
-  const [liveBytes, removedBytes] = [parquetBytes * liveSeconds, (mergedBytes + parquetBytes) * removedSeconds]
+  const [liveBytes, removedBytes] = [parquetBytes * liveSeconds, (mergedBytes + expiredBytes) * removedSeconds]
   const windowSeconds = Math.min(liveSeconds, WINDOW_MAX_MS / 1000, (WINDOW_COMMITS_MAX.bucket * tables) / commits)
   const windowBytes = Math.min(parquetBytes * windowSeconds, tables * windowBudgetBytes(liveBytes / tables, removedBytes / tables))
   return {

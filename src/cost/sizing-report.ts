@@ -4,7 +4,7 @@ import { billsAsJson, monthlyBill } from './bill.ts'
 import { storePrices } from './prices.ts'
 import { billTable } from './report.ts'
 import { PARQUET_RATIO } from './sized-tables.ts'
-import { sizedUsage } from './sized-usage.ts'
+import { leadersOf, sizedUsage } from './sized-usage.ts'
 import { TARGET_UTILIZATION, flushOf, sizeCluster } from './sizing.ts'
 import type { Limit, Load } from './sizing.ts'
 
@@ -14,9 +14,11 @@ const limitTexts: Readonly<Record<Limit['name'], string>> = {
   'parquet-threads': `the Parquet threads of a table's ${SHARDS_MAX} shards`,
 }
 
+const WEEK_HOURS = 168
+
 const lacks = [
   'the price of machines, and of traffic between zones or out of the region',
-  'a spare broker for fail-over',
+  'a spare broker for failover, unless --brokers includes it',
   'limits of the network, and of the bandwidth and request rate of the store',
   'CPU time and memory for TLS, fronts, large merges, transactions, SQL, and many groups or topics',
 ]
@@ -25,6 +27,9 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
   const sizing = sizeCluster(load)
   const { fits, brokers, cores, memoryBytes, shardsPerTable, utilization, limits } = sizing
   const bills = storePrices.map(prices => monthlyBill(sizedUsage(load, sizing, prices), prices))
+  const [priced, leaders] = [load.brokers ?? brokers, leadersOf(load, sizing)]
+  const isEndless = load.retentionHours === null
+  const weekly = monthlyBill(sizedUsage({ ...load, retentionHours: WEEK_HOURS }, sizing, storePrices[0]), storePrices[0])
   const assumes = [
     'CPU time as measured for one broker on MinIO, with large batches, growing linearly',
     load.values === 'bytes'
@@ -32,7 +37,7 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
       : `${load.values === 'json' ? 'flat' : 'nested'} JSON events (--values) with the format auto, and their merges; wide JSON can need several times the CPU`,
     `an even load on tables and shards, and threads at up to ${percent(TARGET_UTILIZATION)} while shards can be added`,
     'the profile balanced, cache.bytes of 256 MiB, producers that never pause, and consumers that read from memory',
-    `tables that keep ${counted(load.retentionHours, 'hour')} (--retention-hours), at ${percent(PARQUET_RATIO)} of the produced size, and files for streams that pause`,
+    `tables that keep ${load.retentionHours === null ? 'their records forever' : counted(load.retentionHours, 'hour')} (--retention-hours), at ${percent(PARQUET_RATIO)} of the produced size, and files for streams that pause`,
   ]
   const text = [
     `${rate(load.inBytesPerSecond)} into ${counted(load.tables, 'table')} and ${rate(load.outBytesPerSecond)} out: ` +
@@ -46,9 +51,16 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
       ? ['Give each topic at least as many partitions. It splits by itself, or at once with bayou.shard.partitions.']
       : []),
     '',
-    'The store, in US dollars for a month:',
+    `The store for ${counted(priced, 'broker')}, in US dollars for a month${isEndless ? ', after a year without a retention limit' : ''}:`,
     '',
     ...billTable(bills, true),
+    ...(isEndless
+      ? [
+          `Each further year adds as much storage again. With --retention-hours ${WEEK_HOURS}, the total on ${storePrices[0].name} stays at $${weekly.total.toFixed(2)}.`,
+        ]
+      : []),
+    ...(priced < brokers ? [`The load needs ${brokers} brokers, so ${priced} would not keep up (--brokers).`] : []),
+    ...(leaders < priced ? [`Only ${leaders} of the ${priced} brokers would lead this load, and pay for a write-ahead log.`] : []),
     '',
     'This estimate assumes:',
     ...assumes.map(line => `- ${line}`),
@@ -56,7 +68,7 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
     ...lacks.map(line => `- ${line}`),
     '',
   ].join('\n')
-  return { json: { load, ...sizing, stores: billsAsJson(bills), assumes, lacks }, text }
+  return { json: { load, ...sizing, leaders, stores: billsAsJson(bills), assumes, lacks }, text }
 }
 
 function rate(bytesPerSecond: number): string {

@@ -8,7 +8,10 @@ export interface Load {
   /** Topics that share the rates evenly. */
   readonly tables: number
   readonly values: keyof typeof cpuSecondsPerGB.tables
-  readonly retentionHours: number
+  /** Null if the tables keep their records forever. */
+  readonly retentionHours: number | null
+  /** The brokers to price; null for as many as the load needs. */
+  readonly brokers: number | null
 }
 
 export interface Limit {

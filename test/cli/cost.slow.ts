@@ -54,7 +54,7 @@ test('the growth of topics without a retention limit is priced', async () => {
   await produceOk(client, await createTopic(client), batchOf(['a']))
   assert.match(
     (await cost('--url', broker.http)).out,
-    /^Topics without a retention limit grow by \d\S* k?B a day, which raises the bill by \$0\.00/m,
+    /^Topics without a retention limit grow by \d\S* k?B a day\.\nAfter a year, storage costs \$\d+\.\d\d a month, and the total is \$\d/m,
   )
 })
 

@@ -41,7 +41,7 @@ test('10 GB/s into one table meet the limits that the page names', async () => {
     for (const rate of rates) assert.ok(page.includes(`| ${rate} |`), rate)
   }
   assert.equal((await sized('--in 10GB/s --out 0')).limits[0].name, 'commits')
-  const { fits, brokers, stores } = await sized('--in 10GB/s --out 0 --tables 2')
+  const { fits, brokers, stores } = await sized('--in 10GB/s --out 0 --tables 2 --retention-hours 24')
   assert.deepEqual([fits, brokers, Math.round(stores[0].total / 1000)], [true, 128, 43])
 })
 
@@ -57,15 +57,46 @@ test('consumers can make the main threads the first limit', async () => {
 })
 
 test('a trickle costs the budget, and a busy broker its full segments', async () => {
-  assert.equal(Math.round((await sized('--in 10kB/s')).stores[0].total), 140)
+  assert.equal(Math.round((await sized('--in 10kB/s --retention-hours 24')).stores[0].total), 140)
   const [{ byCause, storage }] = (await sized('--in 80MiB/s --retention-hours 9')).stores
   // Ten PUTs a second. 40 MiB/s are kept for nine hours, with 28 % less 512 MiB of removed files, and 4 GiB of segments.
   assert.deepEqual([byCause.lane.toFixed(2), storage.toFixed(2)], ['129.60', '40.09'])
 })
 
+test('standbys add their heartbeats to a small load, and each leader of a larger one adds its budget', async () => {
+  const totalOf = async (line: string) => Math.round((await sized(`${line} --tables 6 --retention-hours 1`)).stores[0].total)
+  const [alone, three, ten] = [
+    await totalOf('--in 50kB/s'),
+    await totalOf('--in 50kB/s --brokers 3'),
+    await totalOf('--in 50kB/s --brokers 10'),
+  ]
+  assert.deepEqual([alone, three - alone, ten - three], [140, 19, 60])
+  assert.ok((await totalOf('--in 20MB/s --brokers 3')) > 3 * 140)
+  assert.match((await cost('--in 50kB/s --brokers 3')).out, /^The store for 3 brokers,[^]*^Only 1 of the 3 brokers would lead/m)
+  assert.match((await cost('--in 200MB/s --brokers 2')).out, /^The load needs 7 brokers, so 2 would not keep up/m)
+})
+
+test('without a retention limit, as in a new topic, the bill is that after a year', async () => {
+  // Half a MB/s of Parquet makes 15,768 GB in a year, at $0.023. Files for streams come on top.
+  const { storage } = (await sized('--in 1MB/s')).stores[0]
+  assert.ok(storage > 362.6 && storage < 1.03 * 362.6, String(storage))
+  const week = (await sized('--in 1MB/s --retention-hours 168')).stores[0].total.toFixed(2)
+  assert.match(
+    (await cost('--in 1MB/s --values bytes')).out,
+    new RegExp(`after a year without a retention limit:[^]* stays at \\$${week}\\.`),
+  )
+})
+
 test('many tables have smaller flushes, which are rewritten more often', () => {
   const figures = [1, 100, 1000].map(tables => {
-    const load = { inBytesPerSecond: 20 * 1024 ** 2, outBytesPerSecond: 0, tables, values: 'bytes', retentionHours: 24 } as const
+    const load = {
+      inBytesPerSecond: 20 * 1024 ** 2,
+      outBytesPerSecond: 0,
+      tables,
+      values: 'bytes',
+      retentionHours: 24,
+      brokers: null,
+    } as const
     const puts = sizedUsage(load, sizeCluster(load), storePrices[0]).requests.filter(({ operation }) => operation === 'put')
     const [flushes, merges] = ['tables', 'maintenance'].map(of => puts.find(({ cause }) => cause === of)!)
     return `${(20 / flushes!.requests).toFixed(1)} MiB, ${merges!.bytes / flushes!.bytes}`
@@ -88,7 +119,8 @@ test('no load overloads a thread, or needs fewer brokers than half of it', async
     outBytesPerSecond: rates,
     tables: counts,
     values: fc.constantFrom('bytes', 'json', 'nested'),
-    retentionHours: counts,
+    retentionHours: fc.option(counts),
+    brokers: fc.option(counts),
   })
   const holds = fc.property(loads, load => {
     const sizing = sizeCluster(load)
@@ -122,6 +154,7 @@ test('bad input is refused with its reason', async () => {
     ['--in 0', /above 0/],
     ['--out 0', /requires --in/],
     ['--tables 2 --json', /"code":"INVALID_INPUT"/],
+    ['--in 1MB/s --brokers 0', /from 1 to/],
     ['--in 1MB/s --tables 0', /from 1 to/],
     ['--in 1MB/s --retention-hours 1.5', /non-negative integer/],
     ['--in 1MB/s --values avro', /bytes, json/],
