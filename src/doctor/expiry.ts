@@ -10,11 +10,17 @@ import type { Finding } from './finding.ts'
 
 export interface Expiry {
   readonly finding: Finding
-  /** No object is taken away before this time. Infinity while the rule reaches none; absent unless the finding is an error. */
+  /** No object is taken away before this time. Infinity while the rule reaches none; absent if the finding names no harmful rule. */
   readonly fromMs?: number
 }
 
 const DAY_MS = 86_400_000
+/** A rule is only a warning while its first deletion is further away than this. */
+const YEAR_MS = 365.5 * DAY_MS
+/** No setting makes Bayou write an object of this size. It needs no empty one for long. */
+const OBJECT_BYTES_MAX = 5 * 1024 ** 3
+/** How the keys end that Bayou needs, with the data files and deletion vectors of other Delta writers. Others end in a number. */
+const keyEndings = ['.metadata.json', '.jsonl', '.avro', '.bin', '/_bayou_keys', '.checkpoint.parquet', '.snappy.parquet', '.zstd.parquet']
 /** The oldest object of a folder is looked for among this many. */
 const LISTED_MAX = 1000
 /** Bayou needs no object of the other folders after a day. */
@@ -31,34 +37,45 @@ export async function checkExpiry(store: ObjectStore, nowMs: number): Promise<Ex
   const bucket = bucketOf(store)
   if (bucket === null) return []
   const actions = await bucket.lifeCycleActions().catch(refusalOf)
-  if (actions instanceof StoreError)
-    return bucket.url.startsWith('s3://') ? await announcedExpiries(bucket, store, nowMs) : [{ finding: unknownRules(actions) }]
-  const harmful = actions.filter(
-    ({ prefix, storageClass }) =>
-      (storageClass === undefined || archiveClasses.has(storageClass)) &&
-      lastingFolders.some(folder => folder.startsWith(prefix) || prefix.startsWith(folder)),
-  )
+  if (actions instanceof StoreError) {
+    const announced = bucket.url.startsWith('s3://') ? await announcedExpiries(bucket, store, nowMs) : []
+    return announced.length > 0 ? announced : [{ finding: unknownRules(actions) }]
+  }
+  const harmful = actions.filter(canHarm)
   const oldest = harmful.length === 0 ? null : await oldestObject(store)
   const expiries: Expiry[] = []
   for (const action of harmful) {
-    const { rule, prefix, storageClass, when } = action
+    const { rule, prefix, storageClass, when, writtenBeforeMs = Infinity } = action
     const objects = `the objects under ${bucket.url}/${prefix}`
     const what = storageClass === undefined ? `deletes ${objects}` : `moves ${objects} to ${storageClass}`
-    let fromMs = Infinity
-    if (await reachesObjects(store, prefix))
-      fromMs = 'atMs' in when ? when.atMs : (await writtenFromMs(store, prefix, oldest, nowMs)) + when.days * DAY_MS
-    expiries.push(expiry(`The lifecycle rule "${rule}" ${what} ${whenOf(action, oldest)}.`, fromMs))
+    const isReaching = await reachesObjects(store, prefix)
+    const writtenMs = isReaching ? await writtenFromMs(store, prefix, oldest, nowMs) : nowMs
+    if (writtenMs >= writtenBeforeMs) continue
+    const fromMs = 'atMs' in when ? when.atMs : writtenMs + when.days * DAY_MS
+    const finding = expiry(`The lifecycle rule "${rule}" ${what} ${whenOf(action, oldest)}.`, fromMs - nowMs)
+    expiries.push({ finding, fromMs: isReaching ? fromMs : Infinity })
   }
   return expiries
 }
 
-export function unknownRules({ message }: StoreError): Finding {
+/** Whether the action can match an object that Bayou needs, and makes it unreadable. */
+function canHarm({ prefix, storageClass, aboveBytes = 0, belowBytes = Infinity, suffixes = [''] }: LifeCycleAction): boolean {
+  return (
+    (storageClass === undefined || archiveClasses.has(storageClass)) &&
+    lastingFolders.some(folder => folder.startsWith(prefix) || prefix.startsWith(folder)) &&
+    aboveBytes + 1 < Math.min(belowBytes, OBJECT_BYTES_MAX) &&
+    suffixes.some(suffix => /^\d+(\.json|\.parquet)?$/.test(suffix) || keyEndings.some(ending => ending.endsWith(suffix)))
+  )
+}
+
+/** A warning if a permission would show the rules. */
+export function unknownRules({ message, kind }: StoreError): Finding {
   return {
     id: 'store.expiry',
-    severity: 'info',
+    severity: kind === 'denied' ? 'warning' : 'info',
     subject: 'store',
     message: sentence(`The bucket's lifecycle rules could not be read: ${message}`),
-    advice: 'Make sure that no lifecycle rule deletes current objects.',
+    advice: `${kind === 'denied' ? 'Grant that permission (see docs/STORES.md). Until then, make' : 'Make'} sure that no lifecycle rule deletes or archives current objects.`,
   }
 }
 
@@ -98,7 +115,7 @@ async function announcedExpiries(bucket: BucketStore, store: ObjectStore, nowMs:
       const where = `${bucket.url}/${key.split('/')[0]}/`
       if (objects.every(({ isAmbiguous }) => isAmbiguous)) return { finding: ambiguousExpiry(rule, where) }
       const fromMs = Math.min(...objects.map(one => one.fromMs))
-      return expiry(`The lifecycle rule "${rule}" deletes objects under ${where} by ${dayOf(atMs)}.`, fromMs)
+      return { finding: expiry(`The lifecycle rule "${rule}" deletes objects under ${where} by ${dayOf(atMs)}.`, fromMs - nowMs), fromMs }
     },
   )
 }
@@ -131,9 +148,9 @@ async function writtenFromMs(store: ObjectStore, prefix: string, oldest: ObjectM
   return Math.min(nowMs, ...listed.map(({ modifiedMs }) => modifiedMs))
 }
 
-function expiry(what: string, fromMs: number): Expiry {
+function expiry(what: string, leftMs: number): Finding {
   const message = `${what} Topics and records will be lost.`
-  return { finding: { id: 'store.expiry', severity: 'error', subject: 'store', message, advice: EXPIRY_ADVICE }, fromMs }
+  return { id: 'store.expiry', severity: leftMs > YEAR_MS ? 'warning' : 'error', subject: 'store', message, advice: EXPIRY_ADVICE }
 }
 
 function dayOf(ms: number): string {

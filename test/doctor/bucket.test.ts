@@ -4,8 +4,11 @@ import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { credentials } from '../../scripts/s3-bucket.ts'
 import { checkBucket } from '../../src/doctor/bucket.ts'
+import { checkExpiry } from '../../src/doctor/expiry.ts'
 import { openBucket } from '../../storage/objects/open-store.ts'
+import { findEndpoint } from '../../storage/objects/s3/endpoint.ts'
 import { heartbeatKey, journalKey } from '../../storage/paths.ts'
+import { gcsError, startGcsMock } from '../stores/mocks/gcs.ts'
 import { s3Error, startS3Mock } from '../stores/mocks/s3.ts'
 import type { S3MockOptions } from '../stores/mocks/s3.ts'
 import { eventually } from '../support/broker.ts'
@@ -35,6 +38,11 @@ test('only rules that take current objects of the store away are errors', async 
     ['<Expiration><Date>2030-05-01T00:00:00Z</Date></Expiration>', /starting on 2030-05-01/],
     ['<Expiration><Days>1e99</Days></Expiration>', /an unknown day/],
     [moves('DEEP_ARCHIVE'), /moves the objects under \S+ to DEEP_ARCHIVE/],
+    [`<Filter><ObjectSizeLessThan>1000</ObjectSizeLessThan></Filter>${expiry}`, /deletes/],
+    [`<Filter><ObjectSizeGreaterThan>${2 ** 40}</ObjectSizeGreaterThan></Filter>${expiry}`, /^$/],
+    [`<Filter><And><Prefix>data/</Prefix><ObjectSizeLessThan>1</ObjectSizeLessThan></And></Filter>${expiry}`, /^$/],
+    [`<Filter><ArchiveZone/></Filter>${expiry}`, /^$/],
+    ['<Expiration><Days>2555</Days></Expiration>', /^store.expiry warning: .* 2555 days/],
     [moves('STANDARD_IA'), /^$/],
     [below('data/production/') + expiry, /^$/],
     [below('data/prod/parcels/') + expiry, /^$/],
@@ -58,7 +66,63 @@ test('without the permission to read rules, the header of an object names the ru
   await store.put('topics/a/file', [])
   for (let i = 0; i < 2; i++) assert.match(await found(), /^store.expiry error: .*"tidy" deletes objects under \S+\/topics\/ by 2026-02-01/)
   headers = {}
-  assert.equal(await found(), '')
+  assert.match(await found(), /^store.expiry warning: .* could not be read: .*s3:GetLifecycleConfiguration/)
+})
+
+test('the rules of a directory bucket are read without a session, at AWS from the regional endpoint', async t => {
+  const mock = await startS3Mock({ isExpress: true })
+  t.after(() => mock.close())
+  const store = await openBucket(`s3://${mock.bucket}/prod`, testEnv(), {
+    s3: { endpoint: mock.endpoint, region: 'us-east-1', credentials },
+  })
+  t.after(() => store.close())
+  const xml =
+    '<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>'
+  mock.rule = ({ query, headers }) => (query.has('lifecycle') && headers['x-amz-s3session-token'] === undefined ? [200, xml] : undefined)
+  assert.partialDeepStrictEqual(await checkExpiry(store, Date.now()), [{ finding: { severity: 'error' } }])
+  // This sends nothing.
+  const { shown, basePath } = await findEndpoint(mock.bucket, { region: 'us-east-1' }, {}, 'rules')
+  assert.equal(shown + basePath, `https://s3express-control.us-east-1.amazonaws.com/${mock.bucket}`)
+})
+
+test('a rule of GCS counts if a live object of the store can meet all of its conditions', async t => {
+  const mock = await startGcsMock()
+  t.after(() => mock.close())
+  const store = await openBucket('gs://bayou/prod', { ...testEnv(), variables: { STORAGE_EMULATOR_HOST: mock.endpoint } })
+  t.after(() => store.close())
+  await store.put(journalKey(1), [Buffer.from('{}')])
+  const cools = (days: number, prefix: string) => ({
+    action: { type: 'SetStorageClass', storageClass: 'COLDLINE' },
+    condition: { age: days, matchesPrefix: [prefix] },
+  })
+  for (const [condition, days, ...others] of [
+    [{}, 1],
+    [{ matchesStorageClass: ['STANDARD'] }, 1],
+    [{ matchesStorageClass: ['REGIONAL', 'ARCHIVE'] }, 1],
+    [{ matchesStorageClass: ['COLDLINE'] }, null],
+    [{ matchesStorageClass: ['COLDLINE'] }, 90, cools(90, 'prod/topics/')],
+    [{ matchesStorageClass: ['COLDLINE'] }, null, cools(90, 'logs/')],
+    [{ matchesSuffix: ['.tmp', '.parquet'] }, 1],
+    [{ matchesSuffix: ['.json'] }, 1],
+    [{ matchesSuffix: ['.tmp', '.mp4', '-report.json'] }, null],
+    [{ createdBefore: '2999-01-01' }, 1],
+    [{ createdBefore: '2020-01-01' }, null],
+    [{ sizeAboveBytes: '1000' }, 1],
+    [{ sizeAboveBytes: String(2 ** 40) }, null],
+    [{ isLive: true, laterCondition: 'x' }, 1],
+    [{ isLive: false }, null],
+    [{ numNewerVersions: 1 }, null],
+    [{ daysSinceNoncurrentTime: 0 }, null],
+    [{ daysSinceCustomTime: 3 }, null],
+  ] as const) {
+    const rule = [{ action: { type: 'Delete' }, condition: { age: 1, ...condition } }, ...others]
+    const settings = JSON.stringify({ name: 'bayou', storageClass: 'STANDARD', lifecycle: { rule } })
+    mock.rule = ({ path }) => (path === '/storage/v1/b/bayou' ? [200, settings] : undefined)
+    const found = (await checkExpiry(store, Date.now())).map(({ finding }) => Number(/(\d+) days after/.exec(finding.message)![1]))
+    assert.deepEqual(found, days === null ? [] : [days], JSON.stringify(rule))
+  }
+  mock.rule = ({ path }) => (path === '/storage/v1/b/bayou' ? gcsError(403, 'no access') : undefined)
+  assert.partialDeepStrictEqual(await checkExpiry(store, Date.now()), [{ finding: { severity: 'warning' } }])
 })
 
 test('what Ceph announces for a version may be a rule for old versions', async t => {

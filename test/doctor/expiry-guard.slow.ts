@@ -91,6 +91,16 @@ test('without the permission to read rules, the expiry of a new object shows tha
   }
 })
 
+test('a rule of over a year stops no start', async t => {
+  const { mock, guard } = await open(t)
+  mock.objects.clear()
+  setRule(mock, after(366))
+  await guard.start(true)
+  assert.equal(guard.refusal, null)
+  setRule(mock, after(365))
+  await assert.rejects(guard.start(true), { name: 'ExpiringStoreError' })
+})
+
 test('rules that cannot be read stop no start', async t => {
   const { mock, guard } = await open(t)
   for (const reply of [s3Error(403, 'AccessDenied'), s3Error(500, 'InternalError'), s3Error(501, 'NotImplemented')]) {

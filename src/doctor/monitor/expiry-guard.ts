@@ -32,14 +32,14 @@ export class ExpiryGuard implements StoreCheck {
     this.#env = env
   }
 
-  /** Throws ExpiringStoreError if the cluster is new and any rule will delete its objects. */
+  /** Throws ExpiringStoreError if the cluster is new and a rule will delete its objects within a year. */
   async start(isNewCluster: boolean): Promise<void> {
     const expiries = await retry(this.#env, () => this.#check(), { attempts: 3 }).catch((error: unknown) => {
       // The monitor repeats the check within seconds, and reports its failure.
       if (error instanceof StoreError) return []
       throw error
     })
-    const harmful = expiries.find(({ fromMs }) => fromMs !== undefined)?.finding
+    const harmful = expiries.find(({ finding }) => finding.severity === 'error')?.finding
     if (isNewCluster && harmful !== undefined)
       throw new ExpiringStoreError(`the store cannot be used: ${harmful.message} ${harmful.advice}`)
   }

@@ -34,6 +34,13 @@ export interface LifeCycleAction {
   readonly when: { readonly days: number } | { readonly atMs: number }
   /** Where the objects are moved. Without it they are deleted. */
   readonly storageClass?: string
+  /** The action spares objects of up to `aboveBytes`, and those of `belowBytes` or more. */
+  readonly aboveBytes?: number
+  readonly belowBytes?: number
+  /** The action spares objects whose names end in none of these. */
+  readonly suffixes?: readonly string[]
+  /** The action spares objects that were written from this time on. */
+  readonly writtenBeforeMs?: number
 }
 
 /**
@@ -269,10 +276,10 @@ export class BucketStore implements ObjectStore {
     return this.#versions?.refusal ?? null
   }
 
-  /** In a bucket of S3 with versioning, deletes a data file, or the objects of a folder, with all their versions. Throws StoreError. */
-  async deleteVersions(prefix: string): Promise<void> {
+  /** In a bucket of S3 with versioning, deletes the versions of a data file, or of the objects of a folder. Throws StoreError. */
+  async deleteVersions(prefix: string, which: 'all' | 'noncurrent' = 'all'): Promise<void> {
     assertKey(prefix.replace(/\/$/, ''))
-    await this.#keptVersions?.deleteAll(this.#prefix + prefix)
+    await this.#keptVersions?.deleteAll(this.#prefix + prefix, which)
   }
 
   /** The actions that reach this store, with prefixes relative to its root. Throws StoreError, such as `denied`. */

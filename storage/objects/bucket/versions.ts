@@ -114,13 +114,13 @@ export class Versions {
     }
   }
 
-  /** Deletes every version with content below a prefix. */
-  async deleteAll(prefix: string): Promise<void> {
+  /** Deletes the versions with content below a prefix. */
+  async deleteAll(prefix: string, which: 'all' | 'noncurrent'): Promise<void> {
     // A page is deleted after the next one was read, because the request for that names the last version of this one.
     let before: readonly ObjectVersion[] = []
     for await (const page of this.#pages(prefix)) {
       if (before.length > 0) await this.#meter('delete', this.#service.delete(before))
-      before = page
+      before = which === 'all' ? page : page.filter(({ isLatest }) => !isLatest)
     }
     if (before.length > 0) await this.#meter('delete', this.#service.delete(before))
   }

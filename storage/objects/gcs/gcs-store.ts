@@ -13,10 +13,12 @@ import type { Listing } from '../bucket/listing.ts'
 import { documentOf, hasErrorDocument } from '../bucket/xml.ts'
 import { xmlMultipart } from '../bucket/xml-multipart.ts'
 import { SUGGESTED_DAYS } from '../deletion-rules.ts'
-import type { BucketRules, VersionExpiry } from '../deletion-rules.ts'
+import type { BucketRules } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import type { MultipartStep, ObjectMeta } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
+import { deletionsOf, expiriesOf, fieldsOf } from './life-cycle.ts'
+import type { Fields } from './life-cycle.ts'
 
 export interface GcsOptions extends BucketOptions {
   /** Default: STORAGE_EMULATOR_HOST, which gets no credentials, then Google. */
@@ -128,7 +130,7 @@ class GcsService implements BucketService {
 
   async #settings(): Promise<Fields> {
     const doing = 'read the settings of the bucket, with the permission storage.buckets.get'
-    const query = { fields: 'name,versioning,lifecycle,softDeletePolicy,retentionPolicy' }
+    const query = { fields: 'name,storageClass,versioning,lifecycle,softDeletePolicy,retentionPolicy' }
     const response = await this.#send({ doing, method: 'GET', path: `/storage/v1/b/${this.#bucket}`, query })
     if (response.status !== 200) throw this.errorOf(response, doing)
     const settings = jsonOf(response)
@@ -137,8 +139,7 @@ class GcsService implements BucketService {
   }
 
   async lifeCycleActions(): Promise<LifeCycleAction[]> {
-    const rules = fieldsOf((await this.#settings())['lifecycle'])['rule']
-    return Array.isArray(rules) ? rules.flatMap(deletionsOf) : []
+    return deletionsOf(await this.#settings())
   }
 
   async deletionRules(prefix: string, folders: readonly string[]): Promise<BucketRules> {
@@ -186,8 +187,6 @@ class GcsService implements BucketService {
   }
 }
 
-type Fields = Readonly<Record<string, unknown>>
-
 /** Returns an empty object if the body is not a JSON object. */
 function jsonOf(response: HttpResponse): Fields {
   try {
@@ -208,28 +207,6 @@ function isServiceError(response: HttpResponse): boolean {
 function violatesPolicy(response: HttpResponse): boolean {
   const { errors } = fieldsOf(jsonOf(response)['error'])
   return Array.isArray(errors) && errors.some(error => fieldsOf(error)['reason'] === 'orgPolicyConstraintFailed')
-}
-
-/** Returns the expiries that a life-cycle rule guarantees. A rule with any further condition may spare some versions, and is ignored. */
-function expiriesOf(rule: unknown): VersionExpiry[] {
-  const { action, condition } = fieldsOf(rule)
-  const { age = 0, daysSinceNoncurrentTime = 0, isLive, matchesPrefix, ...others } = fieldsOf(condition)
-  if (fieldsOf(action)['type'] !== 'Delete' || isLive === true || Object.keys(others).length > 0) return []
-  const days = Math.max(Number(age), Number(daysSinceNoncurrentTime))
-  return (Array.isArray(matchesPrefix) ? matchesPrefix : ['']).map(prefix => ({ prefix: String(prefix), days }))
-}
-
-/** Returns what a life-cycle rule deletes by age alone. Rules of GCS have no names, so they are numbered. */
-function deletionsOf(rule: unknown, index: number): LifeCycleAction[] {
-  const { action, condition } = fieldsOf(rule)
-  const { age = 0, isLive, matchesPrefix, ...others } = fieldsOf(condition)
-  if (fieldsOf(action)['type'] !== 'Delete' || isLive === false || Object.keys(others).length > 0) return []
-  const prefixes = Array.isArray(matchesPrefix) ? matchesPrefix : ['']
-  return prefixes.map(prefix => ({ rule: String(index + 1), prefix: String(prefix), when: { days: Number(age) } }))
-}
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }
 
 function objectOf(value: unknown): ObjectMeta {

@@ -8,6 +8,8 @@ import type { ObjectMeta } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
 import type { S3Credentials } from './credentials.ts'
 
+const ARCHIVE_ZONE = /<ArchiveZone\b/
+
 /** A page of ListObjectsV2. Folders (`CommonPrefixes`) are entries without a size. Throws StoreError for any other document. */
 export function pageOf(xml: string, doing: string): Page {
   const objects = Array.from(elementsOf(xml, 'Contents'), objectOf)
@@ -64,16 +66,28 @@ export function versionExpiriesOf(xml: string): VersionExpiry[] {
     })
 }
 
-/** What a life-cycle configuration does to current objects. Bayou sets no tags, so a rule for a tag does not reach its objects. */
+/**
+ * What a life-cycle configuration does to current objects. Bayou sets no tags, so a rule for a tag does not reach its objects. A rule for
+ * the archive zone of Ceph runs in no zone that clients write to.
+ */
 export function lifeCycleActionsOf(xml: string): LifeCycleAction[] {
-  const rules = [...elementsOf(xml, 'Rule')].filter(rule => textOf(rule, 'Status') === 'Enabled' && !textOf(rule, 'Key'))
+  const rules = [...elementsOf(xml, 'Rule')].filter(
+    rule => textOf(rule, 'Status') === 'Enabled' && !textOf(rule, 'Key') && !ARCHIVE_ZONE.test(rule),
+  )
   return rules.flatMap(rule =>
     [...elementsOf(rule, 'Expiration'), ...elementsOf(rule, 'Transition')].flatMap(action => {
       const [days, date, storageClass] = ['Days', 'Date', 'StorageClass'].map(name => textOf(action, name))
       // An expiration without a time removes only delete markers. A transition without one is made at once.
       if (!Number(days) && !date && !storageClass) return []
       const when = date ? { atMs: Date.parse(date) } : { days: Number(days) }
-      return [{ rule: textOf(rule, 'ID') ?? '', prefix: textOf(rule, 'Prefix') ?? '', when, ...(storageClass && { storageClass }) }]
+      // MinIO takes a size of 0 for no filter.
+      const sizes = {
+        aboveBytes: Number(textOf(rule, 'ObjectSizeGreaterThan')),
+        belowBytes: Number(textOf(rule, 'ObjectSizeLessThan')) || Infinity,
+      }
+      return [
+        { rule: textOf(rule, 'ID') ?? '', prefix: textOf(rule, 'Prefix') ?? '', when, ...sizes, ...(storageClass && { storageClass }) },
+      ]
     }),
   )
 }
@@ -88,9 +102,11 @@ export function lockOf(xml: string): VersionLock | null {
     : { problem: 'Object Lock is on without a default retention, so each version may have its own' }
 }
 
-/** Returns the enabled rules that apply to all objects below their prefix, without a filter on tags or size. */
+/** Returns the enabled rules that apply to all objects below their prefix, without a filter on tags, size or zone. */
 function generalRules(xml: string): string[] {
-  return [...elementsOf(xml, 'Rule')].filter(rule => textOf(rule, 'Status') === 'Enabled' && !/<(Tag|ObjectSize\w+)>/.test(rule))
+  return [...elementsOf(xml, 'Rule')].filter(
+    rule => textOf(rule, 'Status') === 'Enabled' && !/<(Tag|ObjectSize\w+)>/.test(rule) && !ARCHIVE_ZONE.test(rule),
+  )
 }
 
 /** The prefixes below which the rules of a life-cycle configuration remove both old versions and delete markers. */

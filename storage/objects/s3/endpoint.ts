@@ -1,6 +1,6 @@
 /** Finds the address of a bucket. This uses the SDK, because only the SDK knows all endpoints, AWS partitions and profiles. */
 import type { S3ClientConfig } from '@aws-sdk/client-s3'
-import { HeadBucketCommand, S3Client } from '@aws-sdk/client-s3'
+import { GetBucketLifecycleConfigurationCommand, HeadBucketCommand, S3Client } from '@aws-sdk/client-s3'
 import type { Variables } from '../../env.ts'
 import { connectionError } from '../bucket/bucket-client.ts'
 import { StoreError } from '../object-store.ts'
@@ -29,18 +29,19 @@ export interface S3Endpoint {
 /** Does not quote the endpoint, which may contain a password. */
 const NO_URL = 'the endpoint of the store is not a URL: AWS_ENDPOINT_URL has the form https://host:port, or http://host:port without TLS'
 
-/** Sends nothing. Throws StoreError. */
+/** Sends nothing. Throws StoreError. At AWS, a directory bucket has its `rules` at another server than its `objects`. */
 export async function findEndpoint(
   bucket: string,
   { endpoint, region: given, addressing = 'auto' }: EndpointOptions,
   variables?: Variables,
+  of: 'objects' | 'rules' = 'objects',
 ): Promise<S3Endpoint> {
   const config: S3ClientConfig = { ...(endpoint !== undefined && { endpoint }), region: given ?? regionIn(variables) ?? (await regionOf()) }
   try {
-    const usual = await addressOf(config, bucket)
+    const usual = await addressOf(config, bucket, of)
     const isAws = isAwsServer(usual.server)
     if (addressing === 'path' || (addressing === 'auto' && !isAws && !isTigrisServer(usual.server)))
-      return await addressOf({ ...config, forcePathStyle: true }, bucket)
+      return await addressOf({ ...config, forcePathStyle: true }, bucket, of)
     return isAws || usual.basePath !== '' ? usual : { ...usual, shown: usual.shown.replace(`//${bucket}.`, '//') }
   } catch (error) {
     // `localhost:9000` parses as a URL with the scheme `localhost`, which only the SDK's rules refuse.
@@ -75,13 +76,12 @@ async function regionOf(): Promise<string> {
 }
 
 /** Lets the SDK build a request for the bucket and takes its address. */
-async function addressOf(config: S3ClientConfig, bucket: string): Promise<S3Endpoint> {
+async function addressOf(config: S3ClientConfig, bucket: string, of: 'objects' | 'rules'): Promise<S3Endpoint> {
   const credentials = { accessKeyId: 'unused', secretAccessKey: 'unused' }
   const client = new S3Client({ ...config, credentials, disableS3ExpressSessionAuth: true })
   const region = await client.config.region()
   let found: S3Endpoint | null = null
-  const command = new HeadBucketCommand({ Bucket: bucket })
-  command.middlewareStack.add(
+  client.middlewareStack.add(
     () => async args => {
       const { protocol, hostname, port, path } = args.request as { protocol: string; hostname: string; port?: number; path: string }
       const shown = `${protocol}//${hostname}${port === undefined ? '' : `:${port}`}`
@@ -90,7 +90,9 @@ async function addressOf(config: S3ClientConfig, bucket: string): Promise<S3Endp
     },
     { step: 'build', priority: 'low', name: 'takeAddress' },
   )
-  await client.send(command).finally(() => client.destroy())
+  const input = { Bucket: bucket }
+  const sent = of === 'rules' ? client.send(new GetBucketLifecycleConfigurationCommand(input)) : client.send(new HeadBucketCommand(input))
+  await sent.finally(() => client.destroy())
   if (found === null) throw new StoreError('invalid', `no endpoint for s3://${bucket}`)
   return found
 }

@@ -50,12 +50,17 @@ export async function openS3Store(bucket: string, prefix: string, env: BucketEnv
   const root = `s3://${bucket}/${prefix}`
   const url = serviceUrlOf(endpoint, bucket)
   const description = `${root} at ${url} (${endpoint.region})`
+  const control = isDirectoryBucket(bucket) ? await findEndpoint(bucket, options, env.variables, 'rules') : null
   return await openBucketStore(
-    new S3Service(bucket, description, endpoint, env, options),
+    new S3Service(bucket, description, endpoint, control, env, options),
     prefix,
     { root, endpoint: endpoint.shown, hasPath: url !== endpoint.shown, description },
     env,
   )
+}
+
+function isDirectoryBucket(bucket: string): boolean {
+  return /--xa?-s3$/.test(bucket)
 }
 
 class S3Service implements BucketService {
@@ -70,11 +75,17 @@ class S3Service implements BucketService {
   readonly #signer: S3Signer
   readonly #tornWrites: TornWrites
   readonly #authentication: Authentication<S3Credentials>
+  /** Where a directory bucket has its life-cycle rules. That server takes no sessions. */
+  readonly #control: {
+    readonly client: BucketClient
+    readonly path: string
+    readonly authentication: Authentication<S3Credentials>
+  } | null = null
   readonly #putHeaders: Readonly<Record<string, string>>
   /** The checksum to send with each write. Set once the store has refused a write without it. */
   #checksum: Checksum | null = null
 
-  constructor(bucket: string, description: string, endpoint: S3Endpoint, env: BucketEnv, options: S3Options) {
+  constructor(bucket: string, description: string, endpoint: S3Endpoint, control: S3Endpoint | null, env: BucketEnv, options: S3Options) {
     const { clock, variables } = env
     const { server, region } = endpoint
     const { credentials: given, encryption, deadlineMs = usualDeadlineMs } = options
@@ -82,7 +93,7 @@ class S3Service implements BucketService {
     this.#bucket = bucket
     this.#description = description
     this.#endpoint = endpoint
-    this.#isDirectoryBucket = /--xa?-s3$/.test(bucket)
+    this.#isDirectoryBucket = isDirectoryBucket(bucket)
     this.#clock = clock
     this.#client = new BucketClient(server, env, { ...options, authorities, isServiceError: hasErrorDocument })
     this.#tornWrites = new TornWrites(clock)
@@ -102,6 +113,13 @@ class S3Service implements BucketService {
     this.#authentication = this.#isDirectoryBucket
       ? signedWith(() => this.#createSession(identity, encrypting), 'x-amz-s3session-token')
       : identity
+    if (control === null) return
+    const signer = new S3Signer({ host: control.server.host, region, service: 's3express', clock })
+    this.#control = {
+      client: new BucketClient(control.server, env, { ...options, authorities, isServiceError: hasErrorDocument }),
+      path: control.basePath + encodePath(''),
+      authentication: { ...identity, sign: (request, credentials) => signer.sign(request, credentials) },
+    }
   }
 
   async get(name: string, sending: Sending): Promise<HttpResponse> {
@@ -168,7 +186,6 @@ class S3Service implements BucketService {
   }
 
   async lifeCycleActions(): Promise<LifeCycleAction[]> {
-    if (this.#isDirectoryBucket) throw new StoreError('unsupported', 'a directory bucket has its life-cycle rules at another endpoint')
     return lifeCycleActionsOf(await this.#lifeCycle())
   }
 
@@ -190,6 +207,7 @@ class S3Service implements BucketService {
 
   close(): void {
     this.#client.close()
+    this.#control?.client.close()
   }
 
   async #versioning(): Promise<string | null> {
@@ -198,8 +216,10 @@ class S3Service implements BucketService {
   }
 
   async #lifeCycle(): Promise<string> {
-    const doing = 'read the life-cycle rules of the bucket'
-    const response = await this.#send({ doing, method: 'GET', path: this.#pathOf(''), query: { lifecycle: '' } })
+    const control = this.#control
+    const doing = `read the life-cycle rules of the bucket, with the permission ${control === null ? 's3' : 's3express'}:GetLifecycleConfiguration`
+    const request = { doing, method: 'GET', path: control?.path ?? this.#pathOf(''), query: { lifecycle: '' } } as const
+    const response = await (control?.client.send(request, control.authentication) ?? this.#send(request))
     if (response.status !== 200 && response.status !== 404) throw this.errorOf(response, doing)
     return response.status === 404 ? '' : wholeDocumentOf(response, doing)
   }

@@ -127,7 +127,9 @@ export async function startS3Mock(options: S3MockOptions = {}): Promise<S3Mock> 
     async call => {
       const { method, query, headers } = call
       const secret =
-        isExpress && !query.has('session') ? sessions.get(String(headers['x-amz-s3session-token'])) : credentials.secretAccessKey
+        isExpress && !query.has('session') && !query.has('lifecycle')
+          ? sessions.get(String(headers['x-amz-s3session-token']))
+          : credentials.secretAccessKey
       if (secret === undefined) return s3Error(400, 'ExpiredToken')
       if (headers.authorization !== (await signatureOf(call, isExpress ? 's3express' : 's3', secret)))
         return s3Error(403, 'SignatureDoesNotMatch')
