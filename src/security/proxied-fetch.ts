@@ -7,8 +7,15 @@ const agents = new Map<string, Dispatcher>()
 /** Follows no redirect, because its target may need another route. */
 export async function proxiedFetch(url: string, init: object): Promise<Response> {
   const proxy = proxyFor(new URL(url), process.env)?.href
-  if (proxy !== undefined && !agents.has(proxy)) agents.set(proxy, new (await import('undici')).ProxyAgent(proxy))
-  // Node's types describe the dispatcher of another version of undici.
-  const route: object = { dispatcher: agents.get(proxy ?? '') }
-  return await fetch(url, { ...init, ...route, redirect: 'manual' })
+  if (proxy === undefined) return await fetch(url, { ...init, redirect: 'manual' })
+  // The agent fits only the `fetch` of its own version of undici. With that of Node 26.0, an answer over HTTP/2 loses its headers.
+  const undici = await import('undici')
+  const dispatcher = agents.getOrInsertComputed(proxy, () => new undici.ProxyAgent(proxy))
+  const response = await undici.fetch(url, { ...init, dispatcher, redirect: 'manual' })
+  // Callers check for Node's own class.
+  return new Response(response.body as ReadableStream | null, {
+    status: response.status,
+    statusText: response.statusText,
+    headers: [...response.headers],
+  })
 }
