@@ -265,6 +265,11 @@ export function deltaCommitKey(location: string, version: TableVersion): string 
   return `${deltaLogPrefix(location)}${digits20(version)}.json`
 }
 
+/** A commit far beyond the end of the log, which keeps other programs from reading the table (`shard/superseded-tables.ts`). */
+export function supersededKey(location: string): string {
+  return `${deltaLogPrefix(location)}09000000000000000000.json`
+}
+
 /** Folder of the data files of a table (`table-layout.ts`). */
 export const sharedFilesFolder = 'data'
 

@@ -28,7 +28,8 @@ export async function checkEntries(store: ObjectStore, { id, subject, prefix, fo
   const versions: number[] = []
   for await (const page of listPages(store, prefix))
     for (const { key } of page)
-      if (/^\d{20}\.json$/.test(key.slice(prefix.length))) versions.push(Number.parseInt(key.slice(prefix.length), 10))
+      // Longer numbers are no versions: see `supersededKey`.
+      if (/^0{4}\d{16}\.json$/.test(key.slice(prefix.length))) versions.push(Number.parseInt(key.slice(prefix.length), 10))
   const problems: string[] = []
   for await (const { key, bytes } of readInOrder(store, versions.map(keyOf)))
     if (bytes !== null && !isReadable(bytes, key, format)) problems.push(`${key} is damaged`)

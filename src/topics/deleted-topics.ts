@@ -6,6 +6,7 @@ import { isAttached } from '../../storage/journal/locations.ts'
 import { NOT_SOFT_DELETED, obstacleTo } from '../../storage/journal/obstacles.ts'
 import { lengthOf } from '../../storage/journal/state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
+import { reinstate } from '../../storage/shard/superseded-tables.ts'
 import type { Config } from '../config/settings.ts'
 import { appendChange, givenUp } from '../metadata/change.ts'
 import { CHANGES_PER_REQUEST_MAX, CONFIGS_LENGTH_MAX, configsGrowthProblem, partitionCountProblem } from '../metadata/metadata-limits.ts'
@@ -43,7 +44,7 @@ export class DeletedTopics {
 
   /** Restores a soft-deleted topic under `name`. */
   async undelete(id: TopicId, name: string): Promise<TopicOutcome> {
-    const { journal, attached, log } = this.#deps
+    const { journal, attached, store, log } = this.#deps
     const badName = topicNameProblem(name) ?? reservedNameProblem(name) ?? (isInternalTopic(name) ? `${name} is an internal topic.` : null)
     if (badName !== null) return topicError(KafkaError.INVALID_TOPIC_EXCEPTION, badName)
     const outcome = await this.#change(
@@ -54,6 +55,10 @@ export class DeletedTopics {
     if (outcome.kind === 'error') return outcome
     const topic = journal.state.topics.get(id) ?? { ...outcome.topic, name }
     if (isAttached(topic)) await attached.topics.created(topic)
+    // A duty does this too, and repeats it after a failure.
+    await reinstate(store, topic).catch((err: unknown) =>
+      log.warn({ topic: name, err }, 'a background task failed and will be tried again'),
+    )
     log.info({ topic: name, id, was: outcome.topic.name }, 'topic undeleted')
     return { kind: 'ok', topic }
   }
@@ -63,6 +68,11 @@ export class DeletedTopics {
     const outcome = await this.#change('purge', id, () => [{ type: 'topic-deleted', id }])
     if (outcome.kind === 'ok') this.#deps.log.info({ topic: outcome.topic.name, id }, 'deleted topic purged')
     return outcome
+  }
+
+  /** Whether any broker finds the store full. */
+  async isStoreFull(): Promise<boolean> {
+    return (await this.#deps.fullStore?.isFull()) === true
   }
 
   /** For a topic whose deletion or purge has failed because the store is full. Returns warnings for the user. Throws StoreError. */

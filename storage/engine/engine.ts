@@ -56,6 +56,7 @@ import { OpenShards } from '../shard/open-shards.ts'
 import { OtherWriters } from '../shard/other-writers.ts'
 import { ShardNetwork } from '../shard/shard-network.ts'
 import { isVacant } from '../shard/table-creation.ts'
+import { supersededTablesDuty } from '../shard/superseded-tables.ts'
 import { tablePlacesDuty } from '../shard/table-places.ts'
 import type { ShardServices } from '../shard/shard-services.ts'
 import type { Incarnation, LogVersion, Offset, ShardId, TopicId, Uuid } from '../types.ts'
@@ -553,8 +554,10 @@ export class StorageEngine implements PartitionHost {
       duties.add(journalTrimDuty(this.#services, options.journalTrim), this.#scope)
       startFallbackTrimming(this.#services, options.journalTrim, () => bundles.epochOf(internalBundle) !== null)
     }
-    const places = duties.add(tablePlacesDuty(this.#services), this.#scope)
-    journal.watch(() => void places.wake())
+    for (const duty of [supersededTablesDuty, tablePlacesDuty]) {
+      const added = duties.add(duty(this.#services), this.#scope)
+      journal.watch(() => void added.wake())
+    }
     bundles.watch(bundle => bundle === internalBundle && duties.follow(bundles.epochOf(bundle)))
     duties.follow(bundles.epochOf(internalBundle))
   }

@@ -18,7 +18,7 @@ import { listPages } from '../objects/list-pages.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
 import { abortUploads } from '../objects/uploads.ts'
-import { changeDataFolder, deltaCommitKey, deltaLogPrefix } from '../paths.ts'
+import { changeDataFolder, deltaCommitKey, deltaLogPrefix, supersededKey } from '../paths.ts'
 
 export interface HistoryDependencies {
   readonly store: ObjectStore
@@ -114,13 +114,14 @@ async function deleteLog(location: string, version: number, versionMs: number, {
   if (later.length === 0) throw new StoreError('unavailable', `the log of ${location} has no checkpoint from version ${version} on`)
   // Readers fail if `_last_checkpoint` names a missing checkpoint.
   if (((await readHint(store, location))?.version ?? version) < version) await store.delete([lastCheckpointKey(location)])
+  const lasting = [lastCheckpointKey(location), supersededKey(location)]
   const unnumbered = new Set<string>()
   for await (const page of listPages(store, prefix)) {
     const earlier: string[] = []
     for (const object of page) {
       const file = parseLogFile(prefix, object)
       if (file !== null && file.version < version) earlier.push(object.key)
-      else if (file === null && object.key !== lastCheckpointKey(location) && object.modifiedMs <= versionMs) unnumbered.add(object.key)
+      else if (file === null && !lasting.includes(object.key) && object.modifiedMs <= versionMs) unnumbered.add(object.key)
     }
     await deleteAll(store, earlier)
   }

@@ -1,18 +1,21 @@
 /** Deleted topics are kept, and come back whole. */
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import { DeleteTopics } from '../../protocol/messages/20-delete-topics.ts'
+import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../storage/journal/state.ts'
 import { batchOf, endOffset, exists, fetchOne, isError, produce, produceOk, readFrom } from '../api/support.ts'
 import type { TestTopic } from '../api/support.ts'
 import { bayou, fails, output } from '../cli/support.ts'
-import { eventually } from '../support/broker.ts'
+import { eventually, freshStore, startTestBroker } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
+import { DeltaReader, engines, noDeltaReaders } from '../support/delta-reader.ts'
 import type { RawClient } from '../support/raw-client.ts'
 
 async function world(t: TestContext, flags: Record<string, string> = {}) {
@@ -80,6 +83,49 @@ test('a topic comes back with its records, configs and offsets, also beside a ne
   await produceOk(atSuccessor, saved, batchOf(['5']))
   assert.equal(await endOffset(atSuccessor, saved), 5)
   await fails(bayou(env, 'topics undelete orders'), 1, /no deleted topic with this name/)
+})
+
+test('other programs cannot read the table of a deleted topic as that of a new one', { skip: noDeltaReaders }, async t => {
+  const [store, reader] = [await freshStore(), new DeltaReader()]
+  let broker = await startTestBroker({ store })
+  t.after(() => Promise.all([broker.kill(), reader.close()]))
+  const api = () => httpClient({ url: broker.http })
+  const write = async (topic: string, ...keys: string[]): Promise<void> => {
+    await api().call('POST /topics/:topic/records', { topic, records: keys.map(key => ({ key, value: '{"n":1}', partition: 0 })) })
+    await api().call('POST /sql', { sql: `SELECT count(*) FROM current.${topic}` })
+  }
+  const create = () => api().call('POST /topics', { name: 'orders', configs: { 'bayou.current.table': 'true' } })
+  const counts = (folder: string) =>
+    Promise.all(
+      engines.map(engine =>
+        reader.summary(engine, join(store, folder)).then(
+          ({ count }) => count,
+          () => 'error',
+        ),
+      ),
+    )
+  const areErrors = async (folder: string) => (await counts(folder)).every(count => count === 'error')
+  await create()
+  await write('orders', 'a', 'b')
+  await eventually('both tables', async () =>
+    [await counts('topics/orders'), await counts('current/orders')].flat().every(count => count === 2),
+  )
+  await api().call('DELETE /topics/:topic', { topic: 'orders' })
+  await create()
+  await eventually('the refusals', async () => (await areErrors('topics/orders')) && (await areErrors('current/orders')))
+
+  await broker.kill()
+  assert.match(await output({}, `doctor --store ${store} --verify`), /^0 errors/m)
+  broker = await startTestBroker({ store })
+  const { warnings } = await api().call('POST /deleted-topics/:topic/undelete', { topic: 'orders', as: 'saved' })
+  assert.match(warnings.join(), /topics\/orders has the table of saved/)
+  assert.deepEqual(await counts('current/orders'), [2, 2])
+  await write('saved', 'c')
+  await eventually('the new row', async () => (await counts('topics/orders')).every(count => count === 3))
+  assert.deepEqual(
+    broker.log.filter(({ level }) => level === 'error'),
+    [],
+  )
 })
 
 test('transactions that are open at the deletion end in the kept topic, which a drain moves', async t => {

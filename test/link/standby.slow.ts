@@ -193,6 +193,7 @@ pairTest('a deleted mirror is copied anew, and its undelete under another name s
   const { warnings } = await target.call('POST', '/deleted-topics/orders/undelete', { as: 'old' })
   assert.deepEqual(warnings, [
     'orders was a mirror on link old. old is a regular topic and will not receive records from the source cluster.',
+    'The folder topics/orders has the table of old, and not that of orders. bayou table shows where a table is.',
   ])
   await target.write('old', ['c'])
   assert.deepEqual(

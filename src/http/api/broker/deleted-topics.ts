@@ -1,10 +1,12 @@
 /** Operations on soft-deleted topics. Kafka has no API for them. */
 import { KafkaError } from '../../../../protocol/errors.ts'
+import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { SoftDeletedTopic } from '../../../../storage/journal/soft-deleted-topics.ts'
 import { isMirror } from '../../../../storage/journal/links.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { shortestLifeMs } from '../../../../storage/retention-rule.ts'
+import { namesakeOf } from '../../../../storage/shard/superseded-tables.ts'
 import { failure } from '../../../calls/calls.ts'
 import { withRetention } from '../../../topics/inherited-configs.ts'
 import { configsOf } from '../../../topics/topic-configs.ts'
@@ -43,7 +45,11 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
       name,
       id: softDeleted.id,
       partitions: softDeleted.partitions,
-      warnings: [...mirrorWarnings(softDeleted, name), ...retentionWarnings(softDeleted, context)],
+      warnings: [
+        ...mirrorWarnings(softDeleted, name),
+        ...retentionWarnings(softDeleted, context),
+        ...folderWarnings(outcome.topic, context),
+      ],
     }
   },
 
@@ -55,7 +61,7 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
     const isLive = live !== null && live.id === id && !live.internal
     const found = isLive ? live : await find(topic, id, context)
     const outcome = await (isLive ? broker.topics.delete(found.id) : broker.deletedTopics.purge(found.id))
-    if (outcome.kind === 'ok' && !context.parts.storeMonitor.findings.some(finding => finding.id === 'store.full')) return {}
+    if (outcome.kind === 'ok' && !(await broker.deletedTopics.isStoreFull())) return {}
     if (outcome.kind === 'error' && (outcome.code !== KafkaError.REQUEST_TIMED_OUT || !broker.journal.isStoreFull))
       throw failure(outcome.code, `topic ${topic}`, outcome.message)
     try {
@@ -65,6 +71,14 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
       throw error instanceof StoreError ? failure(KafkaError.KAFKA_STORAGE_ERROR, `topic ${topic}`, error.message) : error
     }
   },
+}
+
+function folderWarnings(topic: TopicRecord, { parts }: BrokerContext): string[] {
+  const namesake = namesakeOf(parts.broker.journal.state, topic)
+  if (namesake === null) return []
+  return [
+    `The folder ${topic.location} has the table of ${topic.name}, and not that of ${namesake.name}. bayou table shows where a table is.`,
+  ]
 }
 
 function mirrorWarnings(softDeleted: SoftDeletedTopic, name: string): string[] {
