@@ -4,7 +4,7 @@
  */
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
-import { loadTable, withoutColumnStats } from '../../storage/delta/load.ts'
+import { loadTable, readLogBytes, withoutColumnStats } from '../../storage/delta/load.ts'
 import { isTableOf } from '../../storage/delta/schema.ts'
 import type { Env } from '../../storage/env.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
@@ -13,12 +13,14 @@ import { expiredFiles } from '../../storage/maintenance/expired-files.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
+import { isOwnDataFile } from '../../storage/paths.ts'
 import { retentionLimits } from '../../storage/retention-rule.ts'
 import { atOnce } from '../../storage/tasks/at-once.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Config } from '../config/settings.ts'
 import type { Logger } from '../logging/logging.ts'
+import { deleteOldSegments } from './full-store.ts'
 import { inherits } from './inherited-configs.ts'
 import { logConfigOfTopic } from './topic-log-config.ts'
 import { topicError } from './topic-outcome.ts'
@@ -31,8 +33,8 @@ export interface FullStoreParts {
   readonly config: Config
   readonly env: Env
   readonly log: Logger
-  /** Whether the store has refused a write of any kind for lack of space. */
-  readonly isFull: () => boolean
+  /** Whether the store has just refused a write of any broker for lack of space. Never rejects. */
+  readonly isFull: () => Promise<boolean>
 }
 
 const DELETIONS_AT_ONCE = 16
@@ -40,8 +42,8 @@ const DELETIONS_AT_ONCE = 16
 const RECORD_WAIT_MS = 5000
 
 /**
- * Deletes the files that have expired by the configs of `topic`. `record` writes these configs to the journal whenever there is space, and
- * tells whether it did. Returns null if nothing has expired.
+ * Deletes the files that have expired by the configs of `topic`, and those that its table has removed. `record` writes these configs to the journal whenever there is space, and
+ * tells whether it did. Returns null if the store is not full, or nothing has expired.
  */
 export async function expireInFullStore(
   topic: TopicRecord,
@@ -62,6 +64,7 @@ export async function expireInFullStore(
       await bucketOf(store)?.deleteVersions(key)
       await store.delete([key])
     })
+    await deleteOldSegments(store)
     if ((await withTimeout(env.clock, RECORD_WAIT_MS, recorded)) === true) return 'recorded'
     return topicError(
       KafkaError.REQUEST_TIMED_OUT,
@@ -75,12 +78,17 @@ export async function expireInFullStore(
   }
 }
 
-async function expiredKeys(topic: TopicRecord, { store, checkpoints, config, env: { clock } }: FullStoreParts): Promise<string[]> {
+async function expiredKeys(topic: TopicRecord, { store, checkpoints, config, env: { clock }, isFull }: FullStoreParts): Promise<string[]> {
   // A full store may have kept a changed setting from the record of the topic, so only the topic's own limits count.
   const rule = logConfigOfTopic({ ...topic, inherited: { ...topic.inherited, 'retention.ms': '-1', 'retention.bytes': '-1' } }, config)
-  if (!inherits(topic) || isMirror(topic) || retentionLimits(rule, clock.now()) === null) return []
-  const { snapshot } = await loadTable(store, clock, topic.location, checkpoints, withoutColumnStats)
-  return isTableOf(snapshot.metadata, topic.id)
-    ? expiredFiles(snapshot, rule, clock.now()).map(({ key }) => `${topic.location}/${key}`)
-    : []
+  if (!inherits(topic) || isMirror(topic) || retentionLimits(rule, clock.now()) === null || !(await isFull())) return []
+  const { location } = topic
+  const { snapshot, checkpointVersion } = await loadTable(store, clock, location, checkpoints, withoutColumnStats)
+  if (!isTableOf(snapshot.metadata, topic.id) || snapshot.misleadsReaders) return []
+  // Merges and earlier retention checks have removed files that a vacuum would delete only later.
+  const log = await readLogBytes(store, location, checkpointVersion, snapshot.version, checkpoints)
+  const answer = await checkpoints.run({ kind: 'expired', log, removedBeforeMs: clock.now() })
+  const removed =
+    answer.kind === 'expired' ? answer.paths.filter(path => isOwnDataFile(path) && snapshot.fileByKey(path) === undefined) : []
+  return [...expiredFiles(snapshot, rule, clock.now()).map(({ key }) => key), ...removed].map(key => `${location}/${key}`)
 }

@@ -7,7 +7,7 @@ import { storedTopic } from '../../storage/journal/soft-deleted-topics.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
-import { currentLocation } from '../../storage/paths.ts'
+import { currentLocation, lanesPrefix } from '../../storage/paths.ts'
 import { removeAll } from '../../storage/shard/purge.ts'
 import type { TopicsDependencies } from './topics.ts'
 
@@ -45,9 +45,12 @@ export async function freeSpaceOf(
   const folders = [location, currentLocation(location) ?? []].flat().map(folder => `${folder}/`)
   try {
     for (const folder of folders) await bucketOf(store)?.deleteVersions(folder)
+    await deleteOldSegments(store)
   } catch (error) {
     if (!(error instanceof StoreError) || error.retriable) throw error
-    warnings.push(`Old versions below ${store.url}/${location}/ take space until an administrator deletes them: ${error.message}`)
+    warnings.push(
+      `Old versions below ${store.url}/${location}/ and ${lanesPrefix} take space until an administrator deletes them: ${error.message}`,
+    )
   }
   for (const folder of folders) {
     const refusal = await removeAll(store, env, folder, signal)
@@ -55,4 +58,9 @@ export async function freeSpaceOf(
   }
   signal.throwIfAborted()
   return warnings
+}
+
+/** A versioned bucket keeps each record once more in a deleted segment, which may take more space than the tables. Throws StoreError. */
+export async function deleteOldSegments(store: ObjectStore): Promise<void> {
+  await bucketOf(store)?.deleteVersions(lanesPrefix, 'noncurrent')
 }

@@ -354,7 +354,7 @@ export class Topics {
     const outcome = await appendChange(journal, clock, state => proposalOf(build(state)))
     const { fullStore } = this.#deps
     const isRecorded = outcome.kind === 'appended'
-    if (options.freesSpace !== true || fullStore === undefined || !(isRecorded ? fullStore.isFull() : outcome.isStoreFull === true))
+    if (options.freesSpace !== true || fullStore === undefined || !(isRecorded || outcome.isStoreFull === true))
       return this.#settled(outcome, name)
     const set = (isRecorded ? outcome.changes : early).find(one => one.type === 'topic-configs-set')!
     if (set.id !== topic.id) return this.#settled(outcome, name)

@@ -5,6 +5,7 @@ import { metered } from '../../storage/objects/metered-store.ts'
 import { Slots } from '../../storage/tasks/slots.ts'
 import { registry } from '../api/registry.ts'
 import type { BoundEndpoint, Broker } from '../api/common/services.ts'
+import { isFullForPeers } from '../http/api/broker/report-request.ts'
 import { AclStore } from '../metadata/acl-store.ts'
 import { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import { DeletedTopics } from '../topics/deleted-topics.ts'
@@ -52,7 +53,8 @@ export function startCoordinators(
   endpoints: readonly BoundEndpoint[],
 ): Broker & { readonly coordinators: Coordinators } {
   const plainStore = metered(main, env.clock, metrics.store.operation)
-  const isFull = (): boolean => watched.refusal?.error.kind === 'full'
+  const isFull = async (): Promise<boolean> =>
+    journal.isStoreFull || watched.isFull || (await isFullForPeers(leaders, peers, engine.incarnation))
   const fullStore = { store: plainStore, checkpoints: tables.checkpoints, config, env, log, isFull }
   const topics = new Topics({ journal, engine, member, attached, fullStore, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
@@ -125,6 +127,7 @@ export function startCoordinators(
     proveEmpty: async topic =>
       proveEmpty(topic, await new LogBounds({ env, journal, topics, leaders, peers }).ofTopic(topic), tables, env.clock),
     deletedTopics: new DeletedTopics({
+      fullStore,
       store: plainStore,
       journal,
       engine,

@@ -58,7 +58,7 @@ export function startStoreMonitor(
       recoveries: () => bucketOf(one)?.signs.recoveries ?? 0,
       brokers,
     })
-  const isFull = (): boolean => journal.isStoreFull || watched.refusal?.error.kind === 'full'
+  const isFull = (): boolean => journal.isStoreFull || watched.isFull
   let roomAtMs = -Infinity
   const makeRoom = async (): Promise<void> => {
     if (clock.monotonic() < roomAtMs) return
@@ -68,7 +68,7 @@ export function startStoreMonitor(
     roomAtMs = clock.monotonic() + ROOM_EVERY_MS
   }
   monitor.start([
-    spaceCheck(isFull, clock, () => scope.spawn(makeRoom)),
+    spaceCheck(isFull, () => scope.spawn(makeRoom)),
     expiry,
     clockCheck(main, `broker ${brokerId}`),
     ...written.flatMap(([one, subject]) => [versioningCheck(counted(one), subject), replicationCheck(one, subject, clock)]),

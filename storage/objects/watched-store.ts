@@ -15,6 +15,9 @@ export interface Refusal {
   readonly sinceMs: number
 }
 
+/** A store that is almost full takes small writes between the tries of a large one, so it counts as full for this long after a refusal. */
+const FULL_MS = 15_000
+
 export function isRefusal(error: unknown): error is StoreError {
   return error instanceof StoreError && (error.kind === 'full' || error.kind === 'denied')
 }
@@ -40,6 +43,10 @@ export class WatchedStore extends StoreWrapper implements ObjectStore {
   /** Null if the store accepted the last write, or has had none. */
   get refusal(): Refusal | null {
     return this.#answers.refusal
+  }
+
+  get isFull(): boolean {
+    return this.refusal?.error.kind === 'full' || this.#clock.monotonic() - this.#answers.fullMs < FULL_MS
   }
 
   /** Returns a view of `inner`, another way to the same store, whose requests count as those of this one. */
@@ -89,6 +96,8 @@ export class WatchedStore extends StoreWrapper implements ObjectStore {
 }
 
 class Answers {
+  /** When a write was last refused for lack of space. */
+  fullMs = -Infinity
   readonly #clock: Pick<Clock, 'monotonic'>
   /** Start times of the running requests, oldest first. */
   readonly #running = new Set<{ readonly sinceMs: number }>()
@@ -129,6 +138,7 @@ class Answers {
   }
 
   #noteRefusal(error: unknown): void {
+    if (isFull(error)) this.fullMs = this.#clock.monotonic()
     if (isRefusal(error)) this.#refusal ??= { error, sinceMs: this.#clock.monotonic() }
   }
 

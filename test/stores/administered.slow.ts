@@ -10,9 +10,12 @@ import { checkVersioning } from '../../src/doctor/bucket.ts'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { openBucket } from '../../storage/objects/open-store.ts'
 import { laneMessageKey } from '../../storage/paths.ts'
+import { produce, produceOk } from '../api/support.ts'
 import { READS_ONLY, eventually } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { testEnv } from '../support/env.ts'
+import { fillByProducing, largeBatch } from '../support/filling.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { CompanyMinio, noCompanyMinio as skip } from './company-minio.ts'
 import { LoadedCluster } from './loaded-cluster.ts'
 
@@ -112,6 +115,52 @@ test('a key that is overwritten keeps few versions, other keys keep all, and Obj
   assert.equal(await locked.head(message), null)
   await eventually('a refusal', () => locked.put(keys[1]!, []).then(() => locked.pruningRefusal), 30_000)
   assert.match(JSON.stringify(await checkVersioning(locked)), /"warning"[^}]*frequently overwritten objects cannot be deleted/)
+})
+
+for (const remedy of ['topics alter logs --config retention.ms=1', 'topics delete logs --purge'])
+  test(`a quota that producers have used up is freed by ${remedy}`, { skip }, async t => {
+    const minio = await CompanyMinio.start(t)
+    const broker = await minio.startBroker('--num-partitions', '1')
+    for (const topic of ['logs', 'orders']) await flush(broker, topic, 'first')
+    // MinIO's scanner learns the size of a bucket late, so the quota is set when most of it is in use, and then approached slowly.
+    const client = await RawClient.connect(broker.address)
+    t.after(() => client.close())
+    for (let n = 0; n < 20; n++) await produceOk(client, { name: 'logs' }, largeBatch())
+    await flush(broker, 'logs', 'last')
+    const usedBytes = async () => (JSON.parse(await minio.sh('mc du --versions --json company/lake')) as { size: number }).size
+    const quotaBytes = (await usedBytes()) + 2_000_000
+    await minio.sh(`mc quota set company/lake --size ${quotaBytes}`)
+    await fillByProducing(broker, 'logs', 2000)
+    await soon(remedy, () => minio.sh(`bayou ${remedy} --yes`).then(Boolean, () => false))
+    await soon('a batch', async () => (await produce(client, { name: 'orders' }, largeBatch(), { timeoutMs: 2000 })).errorCode === 0)
+  })
+
+test('a backup goes to a second MinIO with other keys, by command and on a schedule, and is restored from there', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  const second = await startMinio({ dir: join(minio.folder, 'second') })
+  try {
+    const target = (prefix: string): string => `s3://${second.bucket}/${prefix} --target-endpoint ${second.endpoint}`
+    await flush(await minio.startBroker(), 'orders', 'first')
+    await assert.rejects(minio.sh(`bayou backup create ${target('manual')} --store s3://lake/prod`), /InvalidAccessKeyId|403/)
+    Object.assign(minio.env, {
+      BACKUP_AWS_ACCESS_KEY_ID: second.env['AWS_ACCESS_KEY_ID'],
+      BACKUP_AWS_SECRET_ACCESS_KEY: second.env['AWS_SECRET_ACCESS_KEY'],
+    })
+    await minio.sh(`bayou backup create ${target('manual')} --store s3://lake/prod`)
+    await minio.sh(`bayou backup restore ${target('manual')} --store s3://lake/prod --topic orders --as copy`)
+    assert.match(await minio.sh('bayou consume copy --until-end'), /first/)
+
+    const schedule = ['--backup-target', `s3://${second.bucket}/hourly`, '--backup-target-endpoint', second.endpoint]
+    await minio.startBroker(...schedule, '--backup-interval-ms', '1000')
+    await soon('a scheduled backup', () =>
+      minio.sh(`bayou backup verify ${target('hourly')}`).then(
+        text => /is intact/.test(text),
+        () => false,
+      ),
+    )
+  } finally {
+    await second.stop()
+  }
 })
 
 test('at its quota, a bucket with versions is emptied by commands, also after a restart, and writes resume', { skip }, async t => {

@@ -31,8 +31,6 @@ const GAPS_MS = 1.5 * JOURNAL_MS
 const WHOLE_JOURNAL_MS = 360 * MINUTE_MS
 /** For this long, a deletion of the journal stays a finding although it was repaired. */
 const REWRITTEN_MS = 1440 * MINUTE_MS
-/** A store that is almost full takes small writes in between, so it counts as full for this long after a refusal. */
-const FULL_MS = 15_000
 /** A site that has taken over keeps its replicas for good, so only younger ones are a warning. */
 const REPLICA_MS = 1440 * MINUTE_MS
 export const RULES_MS = 30 * MINUTE_MS
@@ -122,19 +120,16 @@ export function versioningCheck(store: ObjectStore, subject: string): StoreCheck
 }
 
 /** Makes no request. */
-export function spaceCheck(isFull: () => boolean, clock: Clock, onFull?: () => void): StoreCheck {
-  let fullMs: number | null = null
+export function spaceCheck(isFull: () => boolean, onFull: () => void): StoreCheck {
+  let wasFull = false
   return {
     freshMs: 0,
-    isDue: () => fullMs !== null || isFull(),
+    isDue: () => wasFull || isFull(),
     async run() {
-      if (isFull()) {
-        fullMs = clock.monotonic()
-        onFull?.()
-      } else if (fullMs !== null && clock.monotonic() - fullMs >= FULL_MS) fullMs = null
-      return fullMs === null
-        ? []
-        : [{ id: 'store.full', severity: 'error', subject: 'store', message: sentence(NO_SPACE), advice: FULL_STORE_ADVICE }]
+      wasFull = isFull()
+      if (!wasFull) return []
+      onFull()
+      return [{ id: 'store.full', severity: 'error', subject: 'store', message: sentence(NO_SPACE), advice: FULL_STORE_ADVICE }]
     },
   }
 }

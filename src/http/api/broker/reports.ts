@@ -9,12 +9,11 @@ import type { Question } from '../../../lag/record-times.ts'
 import { probeSource } from '../../../link/admin/probe.ts'
 import type { SourceSettings } from '../../../link/source/source.ts'
 import type { TableStatus } from '../../http-source.ts'
-import { unanswered } from '../../../peers/peer-connection.ts'
 import type { SettingEntry } from '../contract/cluster.ts'
 import { backgroundReport } from './background-report.ts'
 import { doctorReport } from './doctor-report.ts'
 import type { AdminParts } from './parts.ts'
-import { AskReport } from './report-request.ts'
+import { askPeer } from './report-request.ts'
 import { shardBytesReport } from './shard-bytes.ts'
 import { statusReport } from './status.ts'
 import { transactionsReport } from './transactions-report.ts'
@@ -88,8 +87,7 @@ export async function askBroker<N extends Name>(
 ): Promise<Report<N> | null> {
   const { broker } = parts
   if (incarnation === broker.engine.incarnation) return (await ownReport(parts, name, argument)) as Report<N>
-  const response = await broker.peers.send(incarnation, AskReport, 0, { name, argument }, timeoutMs, name).catch(unanswered)
-  return response === null ? null : (JSON.parse(new TextDecoder().decode(response.json)) as Report<N> | null)
+  return (await askPeer(broker.peers, incarnation, name, argument, timeoutMs)) as Report<N> | null
 }
 
 /** Asks every live broker. */
