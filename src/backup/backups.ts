@@ -23,6 +23,7 @@ import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { fullAddress, openExistingStore, openForeignStore, openStore } from '../../storage/objects/open-store.ts'
 import type { OpenStoreOptions } from '../../storage/objects/open-store.ts'
+import type { S3Credentials } from '../../storage/objects/s3/credentials.ts'
 import { journalPrefix } from '../../storage/paths.ts'
 import { LaneStoreError } from '../../storage/recovery/lane-store-label.ts'
 import { LaneStores } from '../../storage/recovery/lane-stores.ts'
@@ -252,9 +253,17 @@ async function openTarget(
 ): Promise<BackupTarget> {
   const opener = writer?.owner === undefined ? openExistingStore : openStore
   const openAs = async (how: OpenStoreOptions): Promise<ObjectStore> => closed(open, await opener(target.address, env, how).then(metered))
-  const usual = { ...laneStoreOptions(options, target), deadlineMs: REQUEST_MS }
+  const { s3 } = laneStoreOptions(options, target)
+  const credentials = target.address.startsWith('s3://') ? await targetKeys() : null
+  const usual = { ...options, s3: { ...s3, ...(credentials !== null && { credentials }) }, deadlineMs: REQUEST_MS }
   const store = writer === undefined ? await openAs(usual) : await openWithKey(openAs, usual, env, { kmsKeyId, warn: writer.warn })
   return await BackupTarget.open(store, env, writer?.owner)
+}
+
+/** The access keys of an S3 target, if it has others than the store. Only S3 needs the SDK, which takes long to load. */
+async function targetKeys(): Promise<S3Credentials | null> {
+  const { prefixedKeys } = await import('../../storage/objects/s3/credentials.ts')
+  return await prefixedKeys(env.variables, 'BACKUP_')
 }
 
 async function openCluster(

@@ -59,7 +59,10 @@ export function backup(command: Command, cli: Cli): void {
       .description(summary)
       .argument('<target>', 'backup location: a directory, or an s3://, gs:// or az:// URL')
     own(sub)
-      .option('--target-endpoint <url>', "S3 endpoint of an s3:// target (default: the store's endpoint)")
+      .option(
+        '--target-endpoint <url>',
+        "S3 endpoint of an s3:// target (default: the store's endpoint); for other keys, set BACKUP_AWS_ACCESS_KEY_ID and BACKUP_AWS_SECRET_ACCESS_KEY",
+      )
       .option('--target-region <name>', 'region of an s3:// target')
       .option(
         '--target-kms-key-id <id>',

@@ -11,7 +11,7 @@ export const backupSettings = {
   },
   'backup.target.endpoint': {
     ...laneStoreSettings['lane.store.endpoint'],
-    doc: 'S3 endpoint for an s3:// backup.target. If empty, it comes from the environment, as for `store`.',
+    doc: 'S3 endpoint for an s3:// backup.target. If empty, it comes from the environment, as for `store`. If the target has other keys, set BACKUP_AWS_ACCESS_KEY_ID and BACKUP_AWS_SECRET_ACCESS_KEY.',
   },
   'backup.target.region': text(
     '',

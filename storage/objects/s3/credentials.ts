@@ -30,7 +30,7 @@ export function defaultChain(
   profile?: string,
 ): () => Promise<S3Credentials> {
   return async () => {
-    if (profile === undefined && variables['AWS_ACCESS_KEY_ID_FILE']) return await keysInFiles(variables)
+    if (profile === undefined && variables['AWS_ACCESS_KEY_ID_FILE']) return await keysInFiles(variables, '')
     // The SDK repeats a request to STS that has timed out.
     const requestHandler = awsRequestHandler('STS', deadlineMs / 2, variables, authorities)
     try {
@@ -51,16 +51,26 @@ export function defaultChain(
   }
 }
 
+/** Returns the keys in the variables that are named like those of AWS after `prefix`, or null if there are none. Throws StoreError. */
+export async function prefixedKeys(variables: Variables = {}, prefix: string): Promise<S3Credentials | null> {
+  if (variables[`${prefix}AWS_ACCESS_KEY_ID_FILE`]) return await keysInFiles(variables, prefix)
+  const names = ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'SESSION_TOKEN'].map(name => `${prefix}AWS_${name}`)
+  const [accessKeyId, secretAccessKey, sessionToken] = names.map(name => variables[name]?.trim() || undefined)
+  if (accessKeyId !== undefined && secretAccessKey !== undefined) return { accessKeyId, secretAccessKey, sessionToken }
+  if ((accessKeyId ?? secretAccessKey) === undefined) return null
+  throw new StoreError('invalid', `set both ${names[0]} and ${names[1]}, or neither`)
+}
+
 /** Unlike variables, the files of a mounted Kubernetes Secret change while the process runs. That of the token may be missing. */
-async function keysInFiles(variables: Variables): Promise<S3Credentials> {
+async function keysInFiles(variables: Variables, prefix: string): Promise<S3Credentials> {
   const read = async (name: string, isOptional = false): Promise<string> => {
     try {
-      const text = (await readFile(variables[name] ?? '', 'utf8')).trim()
+      const text = (await readFile(variables[prefix + name] ?? '', 'utf8')).trim()
       if (text === '' && !isOptional) throw new Error('the file is empty')
       return text
     } catch (cause) {
       if (isOptional && (cause as NodeJS.ErrnoException).code === 'ENOENT') return ''
-      throw new StoreError('denied', `${name} cannot be used: ${(cause as Error).message}`, { cause })
+      throw new StoreError('denied', `${prefix}${name} cannot be used: ${(cause as Error).message}`, { cause })
     }
   }
   return {
