@@ -15,15 +15,17 @@ const policies: Options = [
   ['list', 'Skip and log it'],
 ]
 
-/** What a user may accept after a refusal with this code. */
+/** What a user may accept after a refusal with one of these codes. */
 const consents = [
-  { code: 'DROPS_DELETES', name: 'asEvents', label: 'Accept a log of events, without deletes or a current state' },
-  { code: 'BREAKS_DESCENDANTS', name: 'force', label: 'Stop the derived topics that the new query breaks' },
+  { codes: ['DROPS_DELETES', 'EVENTS_OR_STATES'], name: 'asEvents', label: 'Accept a log of events, without deletes or a current state' },
+  { codes: ['EVENTS_OR_STATES'], name: 'asStates', label: 'Let each rejected record delete its key' },
+  { codes: ['BREAKS_DESCENDANTS'], name: 'force', label: 'Stop the derived topics that the new query breaks' },
 ] as const
 
 type Consents = { readonly [Name in (typeof consents)[number]['name']]?: boolean }
 
-export interface Query extends Consents {
+export interface Query extends Omit<Consents, 'asStates'> {
+  readonly skipFiltered?: false
   readonly sql: string
   readonly onError: DerivedTopic['onError']
 }
@@ -38,17 +40,18 @@ interface QueryDialogProps {
 }
 
 export function QueryDialog({ first, onSubmit, children, ...dialog }: QueryDialogProps): ReactNode {
-  const [query, setQuery] = useState(first)
-  const change = (changes: Partial<Query>): void => setQuery({ ...query, ...changes })
+  const [query, setQuery] = useState<Query & Consents>(first)
+  const change = (changes: Partial<Query & Consents>): void => setQuery({ ...query, ...changes })
   const failure = (error: Error, dismiss: () => void): ReactNode => {
     if (!(error instanceof ApiError)) return <Failure error={error} />
     const apply = (changes: Partial<Query>): void => (change(changes), dismiss())
-    const offered = consents.filter(({ code }) => code === error.code)
+    const offered = consents.filter(({ codes }) => codes.some(code => code === error.code))
     const others = offered.map(({ name, label }) => ({ label, onChoose: () => apply({ [name]: true }) }))
     return <Refusal error={error} onApply={sql => apply({ sql })} others={others} />
   }
+  const { asStates, ...given } = query
   return (
-    <FormDialog {...dialog} isWide failure={failure} onSubmit={values => onSubmit(query, values)}>
+    <FormDialog {...dialog} isWide failure={failure} onSubmit={values => onSubmit({ ...given, ...(asStates === true && { skipFiltered: false }) }, values)}>
       {children}
       <TextArea label="Query" rows={5} required value={query.sql} onChange={({ target }) => change({ sql: target.value })} />
       <SelectField

@@ -15,13 +15,14 @@ const starts: Options = [
   ['latest', 'Only new records'],
 ]
 
-async function save({ sql, onError, asEvents }: Query, values: Values): Promise<Outcome> {
+async function save({ sql, onError, asEvents, skipFiltered }: Query, values: Values): Promise<Outcome> {
   const { name, warnings } = await api.call('POST /derived-topics', {
     name: values.text('name'),
     sql,
     from: values.text('from') as 'earliest' | 'latest',
     onError,
     asEvents,
+    skipFiltered,
     configs: values.optional('compact') === undefined ? {} : { 'cleanup.policy': 'compact' },
     skipFiltered: values.optional('skipFiltered') === undefined ? undefined : true,
   })

@@ -35,7 +35,7 @@ export function DerivationChanges({ derived }: { derived: DerivedTopic }): React
     return `Skipped the record, and resumed ${topic}`
   }
   const edit = async (query: Query, values: Values): Promise<Outcome> => {
-    const skipFiltered = { skip: true, delete: false }[values.text('filtered')]
+    const skipFiltered = { skip: true, delete: false }[values.text('filtered')] ?? query.skipFiltered
     const { warnings } = await api.call('PATCH /derived-topics/:topic', { topic, ...query, skipFiltered })
     return { title: `Changed the query of ${topic}`, warnings }
   }

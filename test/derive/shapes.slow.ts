@@ -212,6 +212,7 @@ test('the shapes of derived topics', async t => {
       await derive(
         `of_${source}`,
         `SELECT key, land FROM ${source} WHERE land = 'de'${source === 'kept' ? '' : " AND __deleted = 'false'"}`,
+        source === 'kept' ? { skipFiltered: false } : {},
       )
       await send(api, source, [{ land: 'de', __deleted: 'false' }, null], { key: 'ann' })
       assert.deepEqual((await derivedValues(broker, `of_${source}`)).slice(1), ['{"land":"de"}', null])

@@ -132,6 +132,42 @@ test('strict derived topics', async t => {
     await assert.rejects(api.call('POST /sql', { sql: 'FROM current.log' }), /may keep deleted keys/)
   })
 
+  await t.test('a current-state table does not decide what a filter does with the records that it rejects', async () => {
+    await create(api, 'clicks', [], { 'bayou.current.table': 'true' })
+    await send(api, 'clicks', [{ type: 'created' }, { type: 'paid' }], { key: 'o1' })
+    await derive('all_clicks', 'SELECT * FROM clicks')
+    const filter = (source: string): string => `SELECT * FROM ${source} WHERE type = 'created'`
+    for (const source of ['clicks', 'all_clicks'])
+      await assert.rejects(derive('unclear', filter(source)), { code: 'EVENTS_OR_STATES', hint: /--as-events.*--no-skip-filtered/ })
+    await assert.rejects(api.call('PATCH /derived-topics/:topic', { topic: 'all_clicks', sql: filter('clicks') }), {
+      code: 'EVENTS_OR_STATES',
+    })
+
+    await derive('as_events', filter('clicks'), { asEvents: true })
+    assert.deepEqual(await pairsOf('as_events'), ['o1 {"type":"created"}'])
+    await derive('as_states', filter('clicks'), { skipFiltered: false })
+    assert.deepEqual(await pairsOf('as_states'), ['o1 {"type":"created"}', 'o1 null'])
+    // The choice holds for later queries, and for those that read the result.
+    for (const topic of ['as_events', 'as_states']) {
+      await api.call('PATCH /derived-topics/:topic', { topic, sql: `${filter('clicks')} AND true` })
+      await tried(filter(topic))
+    }
+  })
+
+  await t.test('the Iceberg catalog refuses a topic that has stopped, and those below it, until it runs again', async () => {
+    await create(api, 'prices', [{ n: '1' }])
+    await derive('cents', 'SELECT n::BIGINT * 100 AS cents FROM prices')
+    await derive('dear', 'SELECT cents FROM cents')
+    const answerFor = async (topic: string) => (await fetch(`${urlOf(broker)}/iceberg/v1/namespaces/topics/tables/${topic}`)).text()
+    await send(api, 'prices', [{ n: 'x' }])
+    await stopped(api, 'cents', /offset 1/)
+    assert.match(await answerFor('cents'), /cents is stopped, so rows may be missing/)
+    assert.match(await answerFor('dear'), /stems from cents, which is stopped/)
+    await resume('cents', { skipFailed: true })
+    // Only the store of this test keeps the catalog from serving them.
+    for (const topic of ['cents', 'dear']) assert.match(await answerFor(topic), /cannot read the store memory:/)
+  })
+
   await t.test('a failed record stops the topic, and resume can skip it alone, which deletes its key', async () => {
     await compacted('stock')
     await send(api, 'stock', [{ n: '1' }, { n: 'x' }, { n: '3' }, { n: 'y' }], { key: 'nut' })

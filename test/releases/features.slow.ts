@@ -70,7 +70,7 @@ describe(`the features of ${lastRelease.name}`, { concurrency: true, skip: noDel
         )
       }
       // The last release would write a tombstone for each key that this filter rejects, so it must not run it.
-      if (turn === 1) await site.derive('keyed', 'SELECT key, name, amount FROM payments WHERE amount > 5')
+      if (turn === 1) await site.derive('keyed', 'SELECT key, name, amount FROM payments WHERE amount > 5', { skipFiltered: false })
       if (age === 'new') assert.deepEqual(await site.derived('keyed'), values)
       if (turn > 0) await useKeyIds(site, turn)
       assert.deepEqual(site.errors, [])

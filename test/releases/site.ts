@@ -137,8 +137,8 @@ export class Site {
   }
 
   /** Creates a derived topic, and returns its warnings. */
-  async derive(name: string, sql: string): Promise<string> {
-    return (await this.api.call('POST /derived-topics', { name, sql })).warnings.join()
+  async derive(name: string, sql: string, choices: { skipFiltered?: boolean } = {}): Promise<string> {
+    return (await this.api.call('POST /derived-topics', { name, sql, ...choices })).warnings.join()
   }
 
   /** The values of a derived topic when it has read all of its sources. */

@@ -24,6 +24,7 @@ import type { Broker } from '../../api/common/services.ts'
 import { RateLimiter } from '../../logging/logging.ts'
 import { FairSlots } from '../../quotas/fair-slots.ts'
 import { ApiError } from '../api/contract/api-error.ts'
+import { hidingSources, tableLacksOf } from '../api/derived/lacks.ts'
 import type { CredentialVendor } from '../credentials/credential-vendor.ts'
 import { onTopic } from '../gate/caller.ts'
 import type { Call, Reply, Route, Routes, Rule } from '../gate/route.ts'
@@ -156,10 +157,12 @@ export class CatalogRoutes implements Routes {
     return ok({ identifiers: names.sort().map(name => ({ namespace, name })) })
   }
 
-  async #metadataOf(topic: TopicRecord, namespace: Namespace, { signal }: Call): Promise<LoadedMetadata & { folder: string }> {
+  async #metadataOf(topic: TopicRecord, namespace: Namespace, { signal, caller }: Call): Promise<LoadedMetadata & { folder: string }> {
     const maintained = namespace === 'current' ? this.#openCurrent(topic) : null
     const obstacle = obstacleInRecord('showAsIceberg', topic)
     if (obstacle !== null) throw new NotIcebergError(obstacle.reason)
+    const lacks = tableLacksOf(topic, this.#broker, maintained !== null)
+    if (lacks.length > 0) throw new NotIcebergError(hidingSources([topic], { caller, parts: { broker: this.#broker } })(lacks.join(' ')))
     if (this.#broker.storeLocation === 'memory') throw new NotIcebergError('other programs cannot read the store memory:')
     if (maintained === null) {
       const source = { topicId: topic.id, ...(await this.#reader.open(topic, { flush: true, signal })) }

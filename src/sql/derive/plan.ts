@@ -184,6 +184,8 @@ export interface Plan extends Compiled, Pick<RowShape, 'sqlTypes'> {
   readonly mayDrop?: boolean
   /** Whether, when the query was set, a source had states of keys (`hasStates`) or the changes of a database. */
   readonly readsStates?: boolean
+  /** With `readsStates`: such a source may have events instead (`mayBeEvents`), and the query has not had to choose. */
+  readonly mayBeEvents?: true
   /** The deletes of a source did not reach the topic when this query or an earlier one was set, ran, or was replaced. */
   readonly droppedDeletes?: true
   /** Whether this query or an earlier one loses deletes or truncates of a database. Absent in plans of 0.5.0. */

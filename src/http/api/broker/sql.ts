@@ -29,7 +29,7 @@ import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
 import type { sqlRoutes } from '../contract/sql.ts'
 import { CatchUp } from '../derived/catch-up.ts'
-import { appendedWarnings, chainOf, failureWarnings, hidingSources, lacksOf } from '../derived/lacks.ts'
+import { appendedWarnings, chainOf, failureWarnings, hidingSources, tableLacksOf } from '../derived/lacks.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf } from '../kafka/partitions.ts'
 import type { BrokerContext } from './context.ts'
@@ -189,10 +189,7 @@ function topicsFor(context: BrokerContext, { topics, warnings, lacks }: Found, o
       const warning = view.check?.(topic, broker.config) ?? null
       if (warning !== null) warnings.push(warning)
       if (catchUp === null) return topic
-      lacks.push(...behind, ...lacksOf(topic, broker, view.maintained !== undefined))
-      const { state = 'running' } = topic.derivation ?? {}
-      if (state !== 'running')
-        lacks.push(`The derived topic ${topic.name} is ${state}, so rows may be missing. See bayou derive status ${topic.name}`)
+      lacks.push(...behind, ...tableLacksOf(topic, broker, view.maintained !== undefined))
       return topic
     },
     async open(topic, signal) {

@@ -84,6 +84,15 @@ export function hasStates(topic: TopicRecord, config: Config): boolean {
   )
 }
 
+/**
+ * Whether a source with states may just as well be a log of events: only a current-state table suggests states, its own or that of a topic
+ * from which it was derived without a choice.
+ */
+export function mayBeEvents(topic: TopicRecord, fields: readonly ValueField[], config: Config): boolean {
+  const plan = topic.derivation && planOf(topic.derivation)
+  return !isCompacted(topic, config) && !areChanges(fields) && (plan === undefined || !readsStates(plan) || plan.mayBeEvents === true)
+}
+
 /** Whether the keys of rows may come from fields, which a tombstone lacks. */
 function losesKeys({ sets, mapsKeys }: Plan): boolean {
   return sets.key && mapsKeys !== true

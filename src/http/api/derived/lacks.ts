@@ -25,7 +25,10 @@ export function chainOf(topics: readonly TopicRecord[], { journal }: Pick<Broker
 }
 
 /** Returns a function that replaces the names of sources, at all levels, that the caller may not describe. */
-export function hidingSources(topics: readonly TopicRecord[], { caller, parts: { broker } }: BrokerContext): (text: string) => string {
+export function hidingSources(
+  topics: readonly TopicRecord[],
+  { caller, parts: { broker } }: Pick<BrokerContext, 'caller'> & { readonly parts: { readonly broker: Broker } },
+): (text: string) => string {
   const sources = chainOf(topics, broker).flatMap(({ derivation }) => derivation?.sources ?? [])
   const names = sources.flatMap(({ id, name }) => [name, broker.topics.byId(id)?.name ?? name])
   return hidingTopics(names, caller)
@@ -64,6 +67,13 @@ export function lacksOf(topic: TopicRecord, broker: Pick<Broker, 'journal' | 'co
     }
   }
   return lacks
+}
+
+/** The reasons for which SQL and the Iceberg catalog refuse a table: `lacksOf`, and that the topic itself does not run. */
+export function tableLacksOf(topic: TopicRecord, broker: Pick<Broker, 'journal' | 'config'>, needsAll: boolean): string[] {
+  const { state = 'running' } = topic.derivation ?? {}
+  const own = `The derived topic ${topic.name} is ${state}, so rows may be missing. See bayou derive status ${topic.name}`
+  return [...lacksOf(topic, broker, needsAll), ...(state === 'running' ? [] : [own])]
 }
 
 /**

@@ -17,7 +17,7 @@ import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
 import { alteredHints } from './altered-hints.ts'
 import { limitWarnings, roomFor } from './column-limit.ts'
-import { filtersStates, lostChanges, lostDeletes } from './deletes.ts'
+import { filtersStates, lostChanges, lostDeletes, mayBeEvents } from './deletes.ts'
 import type { Loss } from './deletes.ts'
 import type { Conflict } from './descendants.ts'
 import { commonConfigs, hintsOf, hintsText, retypedWarnings, typeWarnings } from './query-types.ts'
@@ -89,17 +89,22 @@ export function alteredShapeOf(topic: TopicRecord, definition: Definition, given
     { ...definition, warnings },
     { skipFiltered, asEvents },
     config,
+    filtersStates(before, topic, config),
   )
 }
 
-/** Adds the plan and the warnings to a shape. Refuses a query that leaves open what becomes of keys, or that drops deletes. */
+/**
+ * Adds the plan and the warnings to a shape. Refuses a query that leaves open what becomes of keys or of rejected records, or that drops
+ * deletes. `hasFilteredStates`: the topic's previous query has already turned rejected records into tombstones.
+ */
 function completed(
   topic: Pick<Shape, 'name' | 'partitions' | 'configs'>,
   definition: Definition,
   { skipFiltered, asEvents = false }: Choices,
   config: Config,
+  hasFilteredStates = false,
 ): Shape {
-  const { plan, sources, deleting: states, findings } = definition
+  const { plan, sources, fields, deleting: states, findings } = definition
   // Rows without keys can only be a log.
   const isLog = asEvents || findings.hasNullKey
   const skips = skipFiltered ?? (isLog || undefined)
@@ -112,6 +117,15 @@ function completed(
     throw new SqlError('invalid', message, undefined, findings.keyForms)
   }
   if (ofDeletes !== undefined && !isLog) throw refusal(ofDeletes)
+  const isOpen = skips === undefined && !hasFilteredStates
+  const doubtful = isOpen ? states.find(source => mayBeEvents(source, fields[sources.indexOf(source)]!, config)) : undefined
+  if (doubtful !== undefined && findings.mayDrop && !plan.sets.key)
+    throw new ApiError(
+      400,
+      'EVENTS_OR_STATES',
+      `the records of ${doubtful.name} may be events, or the states of their keys, so it is not clear what becomes of those that the query rejects`,
+      'To leave them out, pass --as-events (asEvents). To let each delete its key with a tombstone, pass --no-skip-filtered (skipFiltered: false).',
+    )
   const deleting = skips === true ? [] : sources.flatMap((source, at) => (skips === false || states.includes(source) ? at : []))
   const hidesKeys = findings.mayDrop && !plan.sets.key && (deleting.length > 0 || isCompacted(topic, config))
   const shaped: Plan = {
@@ -119,6 +133,7 @@ function completed(
     rules: { deleting, ...(asEvents && { asEvents }), ...(hidesKeys && { hidesKeys }) },
     mayDrop: findings.mayDrop,
     readsStates: states.length > 0 && skips !== true,
+    ...(doubtful !== undefined && { mayBeEvents: true }),
     losesChanges: ofChanges !== undefined,
     ...(ofDeletes !== undefined && { droppedDeletes: true }),
     ...(skipFiltered !== undefined && { skipsFiltered: skipFiltered }),
