@@ -159,7 +159,8 @@ networkPolicy:
   # Sources allowed to connect to the Kafka port, in the format of a NetworkPolicy's from field. If empty, all sources are allowed. Example:
   #   [{namespaceSelector: {matchLabels: {team: events}}}, {ipBlock: {cidr: 10.0.0.0/8}}]
   kafka: []
-  # Sources allowed to connect to the HTTP port, for example Prometheus. If empty, only kubelet probes and helm test are allowed.
+  # Sources allowed to connect to the HTTP port, for example Prometheus. If empty, only kubelet probes and helm test are allowed, and
+  # with serviceMonitor.enabled the operator's Prometheus pods in any namespace, unless that would bypass a restriction of the Kafka port.
   http: []
   # Inbound ports of a service mesh: [15008] for Istio's ambient mode, [4143] for Linkerd. They are open to the sources in both lists above,
   # and carry traffic for both the Kafka and the HTTP port, so only a mesh policy can restrict the two separately.

@@ -388,6 +388,18 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.deepEqual((await render(null)).all('NetworkPolicy'), [])
   })
 
+  it('lets the Prometheus of its ServiceMonitor through the network policy', async () => {
+    const sourcesOf = async (...values: string[]) => {
+      const { ingress } = (await render(null, 'networkPolicy.enabled=true', ...values)).one('NetworkPolicy').spec
+      return ingress.find(({ ports }) => ports.length === 1 && ports[0]!.port === 'http')?.from
+    }
+    const names = { key: 'app.kubernetes.io/name', operator: 'In', values: ['prometheus', 'prometheus-agent'] }
+    assert.deepEqual(await sourcesOf('serviceMonitor.enabled=true'), [
+      { namespaceSelector: {}, podSelector: { matchExpressions: [names] } },
+    ])
+    assert.equal(await sourcesOf(), undefined)
+  })
+
   it("has the store's authority, further volumes and the ports of a mesh", async () => {
     const values = folder('values/platform.yaml')
     const rendered = await render(values)

@@ -18,6 +18,7 @@ import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
 import { findMinio, startMinio } from '../../scripts/minio.ts'
 import type { RunningMinio } from '../../scripts/minio.ts'
 import { folderOf, lastRelease } from '../releases/releases.ts'
+import { eventually } from '../support/broker.ts'
 import { freePorts } from '../support/daemon.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { root } from '../support/source-scan.ts'
@@ -139,6 +140,25 @@ describe('helm upgrade', { skip, concurrency: SCENES_AT_ONCE }, () => {
     await plane.kubectl('scale', '-n', namespace, 'statefulset/events-bayou', '--replicas=5')
     await plane.helm('upgrade', 'events', chart, '--namespace', namespace, '--reuse-values', '--set', 'replicas=6')
     assert.ok(Number(await plane.kubectl('get', '-n', namespace, 'statefulset/events-bayou', '-o=jsonpath={.spec.replicas}')) >= 5)
+  })
+
+  test('the flags that a refusal names set the number of brokers, also after another program has scaled them', { timeout }, async () => {
+    const namespace = 'advised'
+    await plane.call('POST', '/api/v1/namespaces', { metadata: { name: namespace } })
+    const upgrade = (...flags: string[]) => plane.helm('upgrade', '--install', 'events', chart, '-n', namespace, '--reuse-values', ...flags)
+    await upgrade(...setFlags({ 'store.url': 's3://lake', replicas: 2 }))
+    await plane.kubectl('scale', '-n', namespace, 'statefulset/events-bayou', '--replicas=3')
+    // No pod runs here, and only ready brokers keep the store from changing.
+    const status = `/apis/apps/v1/namespaces/${namespace}/statefulsets/events-bayou`
+    const pods = `/api/v1/namespaces/${namespace}/pods/events-bayou-0/status`
+    await eventually('the pod', () =>
+      plane.call('PATCH', pods, { status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] } }).catch(() => null),
+    )
+    await eventually('a ready broker', async () => JSON.stringify(await plane.call('GET', status)).includes('"readyReplicas":1'))
+    const refusal = await upgrade('--set', 'store.url=s3://other').then(String, String)
+    const [flags] = /--set replicas=0,\S+( --force-conflicts)?/.exec(refusal) ?? assert.fail(refusal)
+    await upgrade(...flags.split(' '))
+    assert.equal(await plane.kubectl('get', '-n', namespace, 'statefulset/events-bayou', '-o=jsonpath={.spec.replicas}'), '0')
   })
 
   async function autoscale(t: TestContext, namespace: string, kubelet: Kubelet): Promise<void> {

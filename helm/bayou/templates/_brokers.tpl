@@ -46,14 +46,7 @@ autoscaler's work at each sync. In that case the field is omitted, unless autosc
 {{- else -}}
 {{- $running := include "bayou.running" . | fromJson -}}
 {{- if $running -}}
-{{- /* Server-side apply, as in Helm 4, keeps a field that the autoscaler has written, and would reject a different value. */ -}}
-{{- $isApplied := false -}}
-{{- $isScaled := false -}}
-{{- range $running.metadata.managedFields -}}
-{{- if and (eq .manager "helm") (eq .operation "Apply") }}{{ $isApplied = true }}{{ end -}}
-{{- if eq (get . "subresource") "scale" }}{{ $isScaled = true }}{{ end -}}
-{{- end -}}
-{{- if not (and $isApplied $isScaled) }}{{ max $running.spec.replicas .Values.replicas }}{{ end -}}
+{{- if not (include "bayou.isCountForeign" $running) }}{{ max $running.spec.replicas .Values.replicas }}{{ end -}}
 {{- else if or .Values.autoscaling.keepReplicas (include "bayou.seesCluster" .) -}}
 {{- .Values.replicas -}}
 {{- end -}}

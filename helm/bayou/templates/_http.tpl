@@ -23,6 +23,24 @@
 {{- if and .Values.trial (include "bayou.isKafkaOpen" .) }}true{{ end -}}
 {{- end -}}
 
+{{/* Whether a pod that reaches the HTTP port could do there what the network policy or the Kafka port would refuse it. */}}
+{{- define "bayou.isHttpShortcut" -}}
+{{- $auth := include "bayou.setting" (list . "http.auth") -}}
+{{- $protocol := .Values.listeners.kafka.protocol -}}
+{{- $isGuarded := or (has $auth (list "basic" "bearer")) (and (has $auth (list "" "auto")) (hasPrefix "SASL" $protocol)) -}}
+{{- if and (not $isGuarded) (or .Values.networkPolicy.kafka (not (include "bayou.isKafkaOpen" .))) }}true{{ end -}}
+{{- end -}}
+
+{{/* The sources that may reach the HTTP port, as JSON. Any pod can take the labels of the operator's Prometheus, so they count only where that is harmless. */}}
+{{- define "bayou.httpSources" -}}
+{{- if and .Values.serviceMonitor.enabled (not .Values.networkPolicy.http) (not (include "bayou.isHttpShortcut" .)) -}}
+{{- $names := dict "key" "app.kubernetes.io/name" "operator" "In" "values" (list "prometheus" "prometheus-agent") -}}
+{{- list (dict "namespaceSelector" dict "podSelector" (dict "matchExpressions" (list $names))) | toJson -}}
+{{- else -}}
+{{- .Values.networkPolicy.http | default list | toJson -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The reason why the brokers would reject the ServiceMonitor's scrapes. Empty if they would accept them. */}}
 {{- define "bayou.scrapeProblem" -}}
 {{- $auth := include "bayou.setting" (list . "http.auth") -}}
@@ -30,6 +48,8 @@
 {{- with .Values.serviceMonitor -}}
 {{- if and .enabled (not .addsCredentialsElsewhere) (has $auth (list "basic" "bearer")) (not (or $isPublic .basicAuth .authorization)) -}}
 http.auth is {{ $auth }}, so Prometheus gets status 401 when it scrapes the brokers. Set serviceMonitor.{{ ternary "basicAuth" "authorization" (eq $auth "basic") }}, or http.metrics.public in config (docs/KUBERNETES.md).
+{{- else if and .enabled $.Values.networkPolicy.enabled (not (include "bayou.httpSources" $ | fromJsonArray)) -}}
+the network policy blocks the scrapes of the ServiceMonitor. The HTTP port needs no login, so the chart does not open it by itself: list the namespace of Prometheus in networkPolicy.http (docs/KUBERNETES.md).
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -46,6 +66,9 @@ http.auth is {{ $auth }}, so Prometheus gets status 401 when it scrapes the brok
 {{- end -}}
 {{- $monitor := set (first $endpoints | default dict) "enabled" (not (empty $endpoints)) -}}
 {{- $former := dict "serviceMonitor" $monitor "config" (include "bayou.runningSettings" $ | fromYaml) "extraEnv" (include "bayou.runningEnv" $ | fromJsonArray) -}}
+{{- $hadPolicy := lookup "networking.k8s.io/v1" "NetworkPolicy" $.Release.Namespace (include "bayou.fullname" $) -}}
+{{- $_ := set $former "networkPolicy" (set (omit $.Values.networkPolicy "enabled") "enabled" (not (empty $hadPolicy))) -}}
+{{- $_ = set $former "listeners" $.Values.listeners -}}
 {{- if not (include "bayou.scrapeProblem" (dict "Values" $former)) }}{{ fail $problem }}{{ end -}}
 {{- end -}}
 {{- end -}}

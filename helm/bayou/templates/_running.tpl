@@ -10,6 +10,25 @@
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end -}}
 {{- end -}}
 
+{{/*
+Takes the running StatefulSet. Whether the autoscaler or kubectl scale has written its replicas field, and Helm applies on the server, as
+Helm 4 does. Kubernetes then keeps that value, and rejects another one without --force-conflicts. A chart cannot see that flag.
+*/}}
+{{- define "bayou.isCountForeign" -}}
+{{- $isApplied := false -}}
+{{- $isScaled := false -}}
+{{- range .metadata.managedFields -}}
+{{- if and (eq .manager "helm") (eq .operation "Apply") }}{{ $isApplied = true }}{{ end -}}
+{{- if eq (get . "subresource") "scale" }}{{ $isScaled = true }}{{ end -}}
+{{- end -}}
+{{- if and $isApplied $isScaled }}true{{ end -}}
+{{- end -}}
+
+{{/* Takes (running StatefulSet, count). The flags with which an upgrade sets that number of brokers. */}}
+{{- define "bayou.scaleFlags" -}}
+--set replicas={{ last . }},autoscaling.enabled=false{{ if include "bayou.isCountForeign" (first .) }} --force-conflicts{{ end }}
+{{- end -}}
+
 {{- define "bayou.runningSettings" -}}
 {{- lookup "v1" "ConfigMap" .Release.Namespace (include "bayou.fullname" .) | dig "data" "bayou.yaml" "{}" -}}
 {{- end -}}
@@ -61,7 +80,7 @@ Each later step waits for the pods above it, so only this first step can stop th
 {{- /* A user who asks for one broker accepts its restart. */ -}}
 {{- $untouched := ternary (max 1 (sub $wanted 1)) $wanted $restarts | int -}}
 {{- if and $ready (ge (first $ready | int) $untouched) -}}
-{{- fail (printf "this upgrade would stop every ready broker, because no pod before %s-%d is ready. Wait until a pod with a lower index is ready, or add --set replicas=%d,autoscaling.enabled=false, so that a new broker starts first. To accept downtime, first upgrade with --set replicas=0,autoscaling.enabled=false" $running.metadata.name (first $ready) (add1 $count)) -}}
+{{- fail (printf "this upgrade would stop every ready broker, because no pod before %s-%d is ready. Wait until a pod with a lower index is ready, or add %s, so that a new broker starts first. To accept downtime, first upgrade with %s" $running.metadata.name (first $ready) (include "bayou.scaleFlags" (list $running (add1 $count))) (include "bayou.scaleFlags" (list $running 0))) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -107,7 +126,7 @@ restart would put two clusters behind one Service. The store can change while no
 {{- $to := get $wanted $part -}}
 {{- if and $from $to (ne $from $to) -}}
 {{- $orElse := ternary (printf ". If both endpoints point to the same store, and not to a copy, add --set store.sameStoreAt=%s" $to) "" (eq $part "endpoint") -}}
-{{- fail (printf "this upgrade would change the %s of running brokers from %s to %s. Existing topics are not migrated to the new store. To start over on the new store, install a separate release, or first stop the brokers by upgrading with the old store and --set replicas=0,autoscaling.enabled=false%s" $part $from $to $orElse) -}}
+{{- fail (printf "this upgrade would change the %s of running brokers from %s to %s. Existing topics are not migrated to the new store. To start over on the new store, install a separate release, or first stop the brokers by upgrading with the old store and %s%s" $part $from $to (include "bayou.scaleFlags" (list $running 0)) $orElse) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

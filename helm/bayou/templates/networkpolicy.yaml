@@ -26,7 +26,7 @@ spec:
             matchLabels:
               {{- include "bayou.selectorLabels" $ | nindent 14 }}
       {{- end }}
-    {{- with .Values.networkPolicy.http }}
+    {{- with include "bayou.httpSources" . | fromJsonArray }}
     - ports: {{ concat $http $mesh | toJson }}
       from:
         {{- toYaml . | nindent 8 }}
