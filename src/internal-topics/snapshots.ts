@@ -3,6 +3,9 @@
  * background when more records have been written since the last one than the state has, which limits its cost to a share of the cost of
  * writing. A large state that changes slowly gets one every ten minutes, because the time of a load grows with the number of files that it
  * reads.
+ *
+ * After a crash, all clients of the partition wait for the load. It takes a request for each write since the snapshot, and much longer if
+ * it needs the table. So a snapshot also follows many writes, and each flush.
  */
 import type { RecordCursor } from '../../protocol/records/record.ts'
 import type { Env } from '../../storage/env.ts'
@@ -43,6 +46,8 @@ const LIMITS: SnapshotLimits = { recordsMin: 2_000, intervalMs: 15_000 }
  * fewer records trigger a snapshot.
  */
 const SLOW_LIMITS: SnapshotLimits = { recordsMin: 100, intervalMs: 60_000 }
+/** So many writes lead to a snapshot, however few records they have. */
+const WRITES_MAX = 128
 /** A snapshot is due regardless of the state's size if the last one is this old, or if none has been taken since the load. */
 const OVERDUE_MS = 10 * 60_000
 
@@ -52,6 +57,9 @@ export class PartitionSnapshots {
   readonly #place: { readonly topicId: TopicId; readonly partition: number }
   readonly #saving = new SingleFlight()
   #takenAtMs = -Infinity
+  /** Where the log ended at the last snapshot, and the writes since. */
+  #endOffset = 0
+  #writes = 0
 
   constructor(options: SnapshotsOptions) {
     const { shardId, partition } = options.partitionLog
@@ -67,18 +75,27 @@ export class PartitionSnapshots {
     if (store === null) return 0
     try {
       const bytes = await store.load(topicId, partition)
-      return (bytes && readSnapshot(bytes, { ...this.#place, highWatermark: partitionLog.highWatermark }, env.clock.now(), visit)) ?? 0
+      const place = { ...this.#place, highWatermark: partitionLog.highWatermark }
+      this.#endOffset = (bytes && readSnapshot(bytes, place, env.clock.now(), visit)) ?? 0
+      return this.#endOffset
     } catch (error) {
       log.warn({ topicId, partition, err: error }, 'a snapshot of an internal topic could not be loaded; the log is read instead')
       return 0
     }
   }
 
-  /** Whether it is time for a snapshot. `applied`: records since the last one. `live`: how many records it would have. */
+  /**
+   * To be called after each write: whether it is time for a snapshot. `applied`: records since the last one. `live`: how many records it
+   * would have.
+   */
   isDue(applied: number, live: () => number): boolean {
-    if (this.#options.store === null || this.#saving.running !== null) return false
-    const sinceMs = this.#options.env.clock.monotonic() - this.#takenAtMs
-    if (!this.#limits.some(({ recordsMin, intervalMs }) => applied >= recordsMin && sinceMs >= intervalMs)) return false
+    const { env, store, partitionLog, limits } = this.#options
+    this.#writes++
+    if (store === null || this.#saving.running !== null) return false
+    const sinceMs = env.clock.monotonic() - this.#takenAtMs
+    const isLoadSlow = limits === undefined && applied > 0 && (this.#writes >= WRITES_MAX || partitionLog.flushedOffset > this.#endOffset)
+    const isReached = ({ recordsMin, intervalMs }: SnapshotLimits): boolean => applied >= recordsMin && sinceMs >= intervalMs
+    if (!(isLoadSlow && sinceMs >= LIMITS.intervalMs) && !this.#limits.some(isReached)) return false
     return sinceMs >= OVERDUE_MS || applied >= live()
   }
 
@@ -91,6 +108,8 @@ export class PartitionSnapshots {
    */
   take(nextOffset: Offset, records: readonly (() => RecordBytes)[], wanted: () => boolean | Promise<boolean>): void {
     this.#takenAtMs = this.#options.env.clock.monotonic()
+    this.#endOffset = this.#options.partitionLog.highWatermark
+    this.#writes = 0
     void this.#saving.run(() => this.#save(nextOffset, records, wanted))
   }
 

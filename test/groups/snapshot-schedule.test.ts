@@ -30,3 +30,29 @@ test('many records lead to a snapshot after seconds, few after a minute, and few
   }
   return env.run(run())
 })
+
+test('a snapshot follows a flush, and many small writes, so that a load needs neither the table nor many segments', () => {
+  const env = new SimEnv(1)
+  const run = async (): Promise<void> => {
+    const store = new MemoryStore({ clock: env.clock })
+    const broker = await TestBroker.start(env, store)
+    const topic = await broker.createTopic('state')
+    const log = { warn: (_: object, text: string) => assert.fail(text) }
+    const snapshots = new PartitionSnapshots({
+      env,
+      log,
+      partitionLog: broker.log(topic),
+      store: snapshotsIn(store, { state: emptyJournalState }),
+    })
+    const isDue = (applied = 1): boolean => snapshots.isDue(applied, () => 1)
+    const renew = (): Promise<void> => (snapshots.take(0, [], () => true), env.clock.sleep(20_000))
+    await renew()
+    assert.equal(isDue(), false)
+    await broker.produce(topic, ['a'])
+    await broker.flushed(topic)
+    assert.deepEqual([isDue(0), isDue()], [false, true])
+    await renew()
+    assert.equal(Array.from({ length: 200 }, () => isDue()).indexOf(true), 127)
+  }
+  return env.run(run())
+})
