@@ -32,8 +32,12 @@ export const clusterSettings = {
   'auto.leader.rebalance.enable': kafka(
     flag(
       true,
-      'Whether this broker moves topic leadership to brokers with less traffic or fewer partitions. With cost.budget.dollars or lane.interval.ms, a lightly loaded cluster may instead move its topics to one broker, unless the profile is balanced.',
+      'Whether this broker moves topic leadership to brokers with less traffic or fewer partitions. See also leader.packing.enable.',
     ),
+  ),
+  'leader.packing.enable': flag(
+    true,
+    'Whether one broker leads all topics while the load is small, so that the cluster pays for one write-ahead log. A failure of that broker then pauses all clients. Applies only with cost.budget.dollars or lane.interval.ms, as in the profiles balanced and low-cost.',
   ),
   'leader.imbalance.check.interval.seconds': kafka(
     integer(30, 1, 86_400, 'Interval between leader balance checks, in seconds. A check also runs when a broker joins.'),

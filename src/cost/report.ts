@@ -106,8 +106,8 @@ function hintsFor(usage: Usage, cluster: Usage, bill: Bill, setup: Setup | undef
   const laneBytes = cluster.requests.reduce((sum, { cause, bytes }) => sum + (cause === 'lane' ? bytes : 0), 0)
   if (setup?.profile === 'balanced' && allWrites > laneWrites * 1.5 && laneBytes / cluster.seconds < PACKED_BYTES_PER_SECOND)
     hints.push({
-      saved: cost('lane') * (1 - PACED_WRITES / allWrites),
-      text: 'profile=low-cost: one broker leads a small load, and its failure pauses all clients; producers wait up to 250 ms longer',
+      saved: cost('lane') * (1 - laneWrites / allWrites),
+      text: 'leader.packing.enable=true on all brokers, and no pinned topics: one broker leads a small load, and its failure pauses all clients',
     })
   hints.push(
     zoneHint(bill.betweenZones),

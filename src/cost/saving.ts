@@ -6,7 +6,7 @@ export function savesWrites(config: Pick<Config, 'cost.budget.dollars' | 'lane.i
   return config['cost.budget.dollars'] > 0 || config['lane.interval.ms'] > 0
 }
 
-/** True if one broker is to lead a small load. Its failure then pauses all clients, so `balanced`, which is a default, does not (ADR 15). */
-export function packsLeaders(config: Pick<Config, 'profile' | 'cost.budget.dollars' | 'lane.interval.ms'>): boolean {
-  return savesWrites(config) && config.profile !== 'balanced'
+/** True if one broker is to lead a small load (ADR 15). */
+export function packsLeaders(config: Pick<Config, 'leader.packing.enable' | 'cost.budget.dollars' | 'lane.interval.ms'>): boolean {
+  return config['leader.packing.enable'] && savesWrites(config)
 }

@@ -3,19 +3,17 @@
  * milliseconds in which a budget earns it.
  *
  * Each write pays an interval, and time that a pause has saved pays for later ones. With a budget, all other writes of the process become a
- * debt, as do writes that could not wait. Each write to the lane repays a small part of it, so that a burst of flushes lengthens many
- * intervals a little and stalls no producer.
+ * debt, as do writes that could not wait. Each write to the lane repays a small part of it, so that a burst of flushes lengthens the
+ * intervals of the next minutes a little, and no producer notices it.
  *
  * What a longer pause leaves of the budget is the *reserve*. It pays only for *awaited* writes, whose producer sends nothing more until it
  * has the answer. A process begins without a reserve, so that restarts add nothing to the bill (ADR 12).
  */
 import type { LaneOptions } from './types.ts'
 
-/** Fraction of the debt that one write repays. */
-const REPAID_PART = 1 / 200
 /** The lane keeps this share of the budget, however much the other writes cost (ADR 12). */
 export const laneShareMin = 1 / 2
-/** A larger debt is dropped: producers should not pay for hours after an overload. */
+/** At this debt the lane is down to that share. A larger one is dropped: producers should not pay for hours after an overload. */
 const DEBT_MS_MAX = 600_000
 const RESERVE_MS_MAX = 86_400_000
 
@@ -75,7 +73,8 @@ export class Pacer {
       debtMs = DEBT_MS_MAX
       this.#onOverdrawn()
     }
-    const repaidMs = Math.min(Math.max(debtMs * REPAID_PART, intervalMs - writeMs), writeMs / laneShareMin - writeMs, Math.max(0, debtMs))
+    const repaidMsMax = writeMs / laneShareMin - writeMs
+    const repaidMs = Math.min(Math.max((repaidMsMax * debtMs) / DEBT_MS_MAX, intervalMs - writeMs), repaidMsMax, Math.max(0, debtMs))
     this.#debtMs = debtMs - repaidMs - writeMs
     return writeMs + repaidMs
   }

@@ -1,4 +1,4 @@
-/** Three whole brokers that pack, in virtual time on a simulated S3. */
+/** Three whole brokers with the defaults of S3, which pack, in virtual time on a simulated S3. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monthSeconds } from '../../src/cost/bill.ts'
@@ -6,9 +6,8 @@ import { storePrices } from '../../src/cost/prices.ts'
 import type { Overview } from '../../src/http/api/contract/cluster.ts'
 import { Bucket, longestChain } from '../budgets/bucket.ts'
 import { commit, createTopics, events, send, upTo } from '../budgets/clients.ts'
-import { packingFlags } from '../support/packing.ts'
 
-function packedTest(name: string, body: (bucket: Bucket, topics: string[]) => Promise<void>, flags = packingFlags): void {
+function packedTest(name: string, body: (bucket: Bucket, topics: string[]) => Promise<void>, flags = {}): void {
   test(name, async () => {
     const bucket = new Bucket()
     const run = async (): Promise<void> => {
@@ -73,21 +72,22 @@ packedTest(
 
 packedTest('the cluster spends one budget, and the heartbeats of its standbys', async (bucket, [topic]) => {
   const dollarsOfWrites = async (): Promise<number> => {
-    await trickle(bucket, topic!, 90)
+    // The lane repays the other writes over minutes.
+    await trickle(bucket, topic!, 900)
     const writes = (await bucket.requestsOf(() => trickle(bucket, topic!, 30))).filter(({ kind }) => kind === 'PUT' || kind === 'LIST')
     return (writes.length * storePrices[0].writes * monthSeconds) / 30e6
   }
   const withStandbys = await dollarsOfWrites()
-  assert.ok(withStandbys > 175 && withStandbys < 175 + 2 * 10, `$${withStandbys}`)
+  assert.ok(withStandbys > 140 && withStandbys < 140 + 2 * 10, `$${withStandbys}`)
   for (const id of [2, 3]) await bucket.cluster.brokers.get(id)!.stop()
   const alone = await dollarsOfWrites()
-  assert.ok(alone > 170 && alone < 180, `$${alone}`)
+  assert.ok(alone > 135 && alone < 145, `$${alone}`)
 })
 
-packedTest('a rolling restart with the profile balanced spreads the topics, and they stay spread', async (bucket, topics) => {
+packedTest('a rolling restart that turns packing off spreads the topics, and they stay spread', async (bucket, topics) => {
   for (const id of [3, 2, 1]) {
     await bucket.cluster.brokers.get(id)!.stop()
-    await bucket.startNode(id, { '--profile': 'balanced' })
+    await bucket.startNode(id, { '--leader-packing-enable': 'false' })
   }
   for (const minutes of [7, 16]) {
     await bucket.clock.sleep(minutes * 60_000)

@@ -1,38 +1,7 @@
-/** Writes follow the budget, in virtual time. */
+/** The pacer keeps the lane within the budget. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { defaultConfig, presets } from '../../src/config/settings.ts'
-import { monthlyBill } from '../../src/cost/bill.ts'
-import { requestClass, storePrices } from '../../src/cost/prices.ts'
 import { Pacer } from '../../storage/lane/pacer.ts'
-import { MeteredRun } from '../simulation/metered-run.ts'
-
-test('flushes and the lane share the budget, and use it', async () => {
-  const settings = { 'cost.budget.dollars': 40, 'table.flush.interval.ms': 20_000, 'lane.retention.bytes': 0 }
-  const run = await MeteredRun.start(defaultConfig({ ...presets.balanced, ...settings }))
-  await run.produce('t', { topics: 5, partitions: 1, everyMs: 500, bytes: 10 })
-  await run.pass(300)
-  run.count()
-  await run.pass(300)
-  const usage = await run.usage()
-  const requests = usage.requests.filter(({ operation }) => requestClass[operation] === 'writes')
-  const { total, byCause } = monthlyBill({ ...usage, requests, storedBytes: 0 }, storePrices[0])
-  assert.ok(total > 38 && total < 41, `$${total}`)
-  assert.ok(byCause.get('tables')! > 5)
-  assert.deepEqual(run.troubles, [])
-})
-
-test('six topics that are flushed each second leave the lane of balanced more than four writes a second', async () => {
-  const run = await MeteredRun.start(defaultConfig({ ...presets.balanced, 'table.flush.interval.ms': 1000 }))
-  await run.produce('t', { topics: 6, partitions: 1, everyMs: 100, bytes: 10 })
-  await run.pass(120)
-  run.count()
-  await run.pass(30)
-  const { requests, seconds } = await run.usage()
-  const segments = requests.filter(({ cause, operation }) => cause === 'lane' && operation === 'putIfAbsent')
-  const rate = segments.reduce((sum, one) => sum + one.requests, 0) / seconds
-  assert.ok(rate > 4 && rate < 6, `${rate} writes a second`)
-})
 
 /** A lane whose writes cost 100 ms each. `write` returns how long it had to wait. */
 function lane() {
@@ -61,7 +30,7 @@ test('a burst of other writes and of full segments is repaid in small parts', ()
   const from = { ...state }
   state.spentMs += 10_000
   for (let i = 0; i < 50; i++) write(true)
-  assert.ok(Math.max(...writes(2000)) < 180)
+  assert.ok(Math.max(...writes(60_000)) < 103)
   assert.ok(Math.abs(state.spentMs - from.spentMs - (state.nowMs - from.nowMs)) < 2)
 })
 

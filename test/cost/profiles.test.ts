@@ -113,16 +113,16 @@ bayou_store_operations_total{cause="tables",operation="put"} 1000000
   assert.doesNotMatch(report, /time out/)
 })
 
-test('the report advises an interval, and low-cost only where several brokers write a small load', () => {
+test('the report advises an interval, and packing only where several brokers write a small load', () => {
   const setup = { profile: 'balanced', budgetDollars: 140, store: 'S3 Standard', laneStore: 'S3 Standard' }
   const reportOf = (leaders: number, bytes: number): string => {
     const lane = { cause: 'lane', operation: 'putIfAbsent', requests: 10, bytes } as const
     const usageOf = (length: number) => ({ seconds: 1, storedBytes: 0, requests: Array.from({ length }, () => lane) })
     return costReport(usageOf(leaders), 'a second', setup, { busiest: { name: 'Broker 1', usage: usageOf(1) } })
   }
-  assert.match(reportOf(3, 1e5), /up to \$336\.96 less with profile=low-cost: .* pauses all clients/)
+  assert.match(reportOf(3, 1e5), /up to \$259\.20 less with leader\.packing\.enable=true .* pauses all clients/)
   assert.match(reportOf(3, 1e5), /cost\.budget\.dollars=70: .* a bulk load can time out/)
   assert.match(reportOf(3, 1e5), /up to \$77\.76 less with lane\.interval\.ms=250: 4 writes per second instead of 10;/)
-  assert.doesNotMatch(reportOf(1, 1e5), /low-cost/)
-  assert.doesNotMatch(reportOf(3, 1e7), /low-cost/)
+  assert.doesNotMatch(reportOf(1, 1e5), /packing/)
+  assert.doesNotMatch(reportOf(3, 1e7), /packing/)
 })

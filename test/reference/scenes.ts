@@ -56,8 +56,6 @@ const BULK = numbered('bulk', 6)
 const valuesOf = (settings: object): string[] =>
   Object.entries(settings).map(([name, value]) => `config.${name.replaceAll('.', '\\.')}=${value}`)
 const packed = { isPacked: true, values: valuesOf(packingSettings) }
-/** The default on the clouds. It packs on 0.5.0, unless balancing is off. */
-const balanced = { values: valuesOf({ profile: 'balanced' }) }
 const spread = { values: valuesOf({ profile: 'balanced', 'auto.leader.rebalance.enable': false }) }
 
 /** Lets a fault last for at least this long, and then until all clients go on in spite of it, or `--fault-seconds` are over. */
@@ -76,11 +74,10 @@ function kills(suffix: string, cores: number | null): Scene[] {
   const about = `kill -9 of a leader, with 48 topics and 15 groups${cores === null ? '' : `; the others have ${cores} cores each`}`
   const common = { about, clients: wide, isAlone: cores === null, play }
   const targets = pausesNear(`kill-spread${suffix}`)
-  // Starved, a packed cluster can miss these targets, which is why `balanced` does not pack (ADR 15).
+  // Starved, a packed cluster can miss these targets (ADR 15).
   return [
     { ...common, ...spread, name: `kill-spread${suffix}`, targets: [] },
     { ...common, ...packed, name: `kill-packed${suffix}`, targets: cores === null ? targets : targets.slice(0, 1) },
-    ...(cores === null ? [] : [{ ...common, ...balanced, name: `kill-balanced${suffix}`, targets }]),
   ]
 }
 

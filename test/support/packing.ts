@@ -1,4 +1,4 @@
-/** The settings with which a cluster writes as with `balanced` and packs, as UPGRADING.md lists them. They do the same on 0.5.0. */
+/** The settings with which a cluster writes as with `balanced` and packs, also in releases whose `balanced` does not. */
 import { presets } from '../../src/config/settings.ts'
 
 export const packingSettings = { ...presets.balanced, profile: 'low-cost', 'cost.budget.dollars': 175 } as const
