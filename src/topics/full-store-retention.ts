@@ -13,14 +13,13 @@ import { expiredFiles } from '../../storage/maintenance/expired-files.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
-import { isOwnDataFile } from '../../storage/paths.ts'
+import { isOwnDataFile, lanesPrefix } from '../../storage/paths.ts'
 import { retentionLimits } from '../../storage/retention-rule.ts'
 import { atOnce } from '../../storage/tasks/at-once.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Config } from '../config/settings.ts'
 import type { Logger } from '../logging/logging.ts'
-import { deleteOldSegments } from './full-store.ts'
 import { inherits } from './inherited-configs.ts'
 import { logConfigOfTopic } from './topic-log-config.ts'
 import { topicError } from './topic-outcome.ts'
@@ -91,4 +90,9 @@ async function expiredKeys(topic: TopicRecord, { store, checkpoints, config, env
   const removed =
     answer.kind === 'expired' ? answer.paths.filter(path => isOwnDataFile(path) && snapshot.fileByKey(path) === undefined) : []
   return [...expiredFiles(snapshot, rule, clock.now()).map(({ key }) => key), ...removed].map(key => `${location}/${key}`)
+}
+
+/** A versioned bucket keeps each record once more in a deleted segment, which may take more space than the tables. Throws StoreError. */
+export async function deleteOldSegments(store: ObjectStore): Promise<void> {
+  await bucketOf(store)?.deleteVersions(lanesPrefix, 'noncurrent')
 }

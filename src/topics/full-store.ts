@@ -9,6 +9,7 @@ import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { currentLocation, lanesPrefix } from '../../storage/paths.ts'
 import { removeAll } from '../../storage/shard/purge.ts'
+import { deleteOldSegments } from './full-store-retention.ts'
 import type { TopicsDependencies } from './topics.ts'
 
 export interface PurgeParts extends Pick<TopicsDependencies, 'journal' | 'env' | 'log'> {
@@ -58,9 +59,4 @@ export async function freeSpaceOf(
   }
   signal.throwIfAborted()
   return warnings
-}
-
-/** A versioned bucket keeps each record once more in a deleted segment, which may take more space than the tables. Throws StoreError. */
-export async function deleteOldSegments(store: ObjectStore): Promise<void> {
-  await bucketOf(store)?.deleteVersions(lanesPrefix, 'noncurrent')
 }

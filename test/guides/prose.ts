@@ -23,8 +23,8 @@ export interface SettingQuote extends Quote {
 /** The commands of flags that stand alone. All other such flags must be those of a command of `bayou`. */
 const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   'docs/CLUSTERS.md': { 'kafka-topics': /^--replica-assignment/, 'kafka-reassign-partitions': /^--(generate|cancel|verify|throttle)/ },
-  'docs/KUBERNETES.md': { 'helm upgrade': /^--reuse-values/, 'helm template': /^/ },
-  'docs/UPGRADING.md': { 'helm template': /^--set/ },
+  'docs/KUBERNETES.md': { 'helm upgrade': /^--(reuse-values|force-conflicts)/, 'helm template': /^/ },
+  'docs/UPGRADING.md': { 'helm template': /^--set/, 'helm upgrade': /^--force-conflicts/ },
   'docs/EMBEDDING.md': { node: /^--no-osr/ },
   'bench/README.md': { 'node bench/table-latency.ts': /^--(rates|warmup|runs)$/, 'npm run bench --': /^/ },
   'docs/internals/TESTING.md': { 'node .ci/main.ts': /^/ },
