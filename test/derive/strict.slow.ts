@@ -133,23 +133,23 @@ test('strict derived topics', async t => {
   })
 
   await t.test('a current-state table does not decide what a filter does with the records that it rejects', async () => {
-    await create(api, 'clicks', [], { 'bayou.current.table': 'true' })
-    await send(api, 'clicks', [{ type: 'created' }, { type: 'paid' }], { key: 'o1' })
-    await derive('all_clicks', 'SELECT * FROM clicks')
+    await create(api, 'steps', [], { 'bayou.current.table': 'true' })
+    await send(api, 'steps', [{ type: 'created' }, { type: 'paid' }], { key: 'o1' })
+    await derive('all_steps', 'SELECT * FROM steps')
     const filter = (source: string): string => `SELECT * FROM ${source} WHERE type = 'created'`
-    for (const source of ['clicks', 'all_clicks'])
+    for (const source of ['steps', 'all_steps'])
       await assert.rejects(derive('unclear', filter(source)), { code: 'EVENTS_OR_STATES', hint: /--as-events.*--no-skip-filtered/ })
-    await assert.rejects(api.call('PATCH /derived-topics/:topic', { topic: 'all_clicks', sql: filter('clicks') }), {
+    await assert.rejects(api.call('PATCH /derived-topics/:topic', { topic: 'all_steps', sql: filter('steps') }), {
       code: 'EVENTS_OR_STATES',
     })
 
-    await derive('as_events', filter('clicks'), { asEvents: true })
+    await derive('as_events', filter('steps'), { asEvents: true })
     assert.deepEqual(await pairsOf('as_events'), ['o1 {"type":"created"}'])
-    await derive('as_states', filter('clicks'), { skipFiltered: false })
+    await derive('as_states', filter('steps'), { skipFiltered: false })
     assert.deepEqual(await pairsOf('as_states'), ['o1 {"type":"created"}', 'o1 null'])
     // The choice holds for later queries, and for those that read the result.
     for (const topic of ['as_events', 'as_states']) {
-      await api.call('PATCH /derived-topics/:topic', { topic, sql: `${filter('clicks')} AND true` })
+      await api.call('PATCH /derived-topics/:topic', { topic, sql: `${filter('steps')} AND true` })
       await tried(filter(topic))
     }
   })
@@ -164,8 +164,7 @@ test('strict derived topics', async t => {
     assert.match(await answerFor('cents'), /cents is stopped, so rows may be missing/)
     assert.match(await answerFor('dear'), /stems from cents, which is stopped/)
     await resume('cents', { skipFailed: true })
-    // Only the store of this test keeps the catalog from serving them.
-    for (const topic of ['cents', 'dear']) assert.match(await answerFor(topic), /cannot read the store memory:/)
+    for (const topic of ['cents', 'dear']) assert.match(await answerFor(topic), /metadata-location/)
   })
 
   await t.test('a failed record stops the topic, and resume can skip it alone, which deletes its key', async () => {

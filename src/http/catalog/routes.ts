@@ -161,9 +161,9 @@ export class CatalogRoutes implements Routes {
     const maintained = namespace === 'current' ? this.#openCurrent(topic) : null
     const obstacle = obstacleInRecord('showAsIceberg', topic)
     if (obstacle !== null) throw new NotIcebergError(obstacle.reason)
+    if (this.#broker.storeLocation === 'memory') throw new NotIcebergError('other programs cannot read the store memory:')
     const lacks = tableLacksOf(topic, this.#broker, maintained !== null)
     if (lacks.length > 0) throw new NotIcebergError(hidingSources([topic], { caller, parts: { broker: this.#broker } })(lacks.join(' ')))
-    if (this.#broker.storeLocation === 'memory') throw new NotIcebergError('other programs cannot read the store memory:')
     if (maintained === null) {
       const source = { topicId: topic.id, ...(await this.#reader.open(topic, { flush: true, signal })) }
       return { ...(await this.#tables.load(source, signal)), folder: source.location }
