@@ -51,7 +51,12 @@ export function QueryDialog({ first, onSubmit, children, ...dialog }: QueryDialo
   }
   const { asStates, ...given } = query
   return (
-    <FormDialog {...dialog} isWide failure={failure} onSubmit={values => onSubmit({ ...given, ...(asStates === true && { skipFiltered: false }) }, values)}>
+    <FormDialog
+      {...dialog}
+      isWide
+      failure={failure}
+      onSubmit={values => onSubmit({ ...given, ...(asStates === true && { skipFiltered: false }) }, values)}
+    >
       {children}
       <TextArea label="Query" rows={5} required value={query.sql} onChange={({ target }) => change({ sql: target.value })} />
       <SelectField

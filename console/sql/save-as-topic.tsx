@@ -22,9 +22,8 @@ async function save({ sql, onError, asEvents, skipFiltered }: Query, values: Val
     from: values.text('from') as 'earliest' | 'latest',
     onError,
     asEvents,
-    skipFiltered,
     configs: values.optional('compact') === undefined ? {} : { 'cleanup.policy': 'compact' },
-    skipFiltered: values.optional('skipFiltered') === undefined ? undefined : true,
+    skipFiltered: values.optional('skipFiltered') === undefined ? skipFiltered : true,
   })
   navigate(['topics', name])
   return { title: `Created ${name}`, warnings }
