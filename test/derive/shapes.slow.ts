@@ -28,7 +28,7 @@ test('the shapes of derived topics', async t => {
     const hints = { 'bayou.value.json.hints': 'price:decimal(9,2),ms:epoch-millis' }
     const sale = { amount: '0.10', price: 1.5, ms: 1e12, n: 2, at: '2024-08-23T22:52:13-04:00', u: { day: '2024-01-02' } }
     await create(api, 'sales', [sale, { ...sale, amount: '0.20' }], { ...auto, ...hints })
-    const items = `amount::DECIMAL(12,2) AS amount, price, ms, n, n / 1 AS d, "at", u, u.day::VARCHAR AS text, encode(amount) AS b, MAP {'k': n} AS m`
+    const items = `amount::DECIMAL(12,2) AS amount, price, ms, n, n / 1 AS d, "at", u, u.day::VARCHAR AS text, encode(amount::VARCHAR) AS b, MAP {'k': n} AS m`
     const sql = `SELECT ${items} FROM sales`
     await derive('typed', sql)
     const [wanted, found] = [
