@@ -99,13 +99,13 @@ test('bad input is refused with a reason', async () => {
     '{',
     'null',
     '[]',
-    '{"records":[]}',
     '{"records":[{}]}',
     '{"records":[{"value":1}]}',
     '{"records":[{"value":{"base64":"*"}}]}',
     Buffer.from('{"records":[{"value":"\xff"}]}', 'latin1'),
   ]
   for (const body of bodies) assert.equal(await ask(`POST ${records}`, asJson, body), '400 INVALID_INPUT', String(body))
+  assert.equal(await ask(`POST ${records}`, asJson, '{"records":[]}'), '200')
   assert.equal(await ask(`POST ${records}`, asJson, '\uFEFF{"records":\r\n[{"value":"a"}]}'), '200')
   assert.equal(await ask(`POST ${records}`, asJson, `{"records":[${'0,'.repeat(bodyValuesMax)}0]}`), '413 BODY_TOO_LARGE')
   assert.equal(await ask(`POST ${records}`, { ...asJson, 'content-length': '9000000' }), '413 BODY_TOO_LARGE')
