@@ -34,7 +34,7 @@ test(
       await broker.kill()
       await removeStore(store)
     })
-    const value = String.raw`{"email":"ada@example.org","name":"O\u0027Neil"}`
+    const value = String.raw`{"email":"ada@example.org","name":"O\u0027\u004eeil"}`
     const deletion = `t.delete("name = 'Bob'")`
     const twice = `${deletion}; t.delete("name = 'Cy'")`
     const restored = `${twice}; t.restore(t.version() - 1)`

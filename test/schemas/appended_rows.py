@@ -228,7 +228,7 @@ def updates_that_do_not_fit():
 
 def updates_of_rows_stored_as_bytes():
     topic = Topic('people', **{'bayou.value.format': 'auto'})
-    sent = [b'{"id":%d,"email":"a@example.org","name":"O\\u0027Neil","tags":["x"],"at":"2026-03-01T12:00:00.000001Z"}' % n for n in range(5)]
+    sent = [b'{"id":%d,"email":"a@example.org","name":"O\\u0027\\u004eeil","tags":["x"],"at":"2026-03-01T12:00:00.000001Z"}' % n for n in range(5)]
     for value in sent:
         topic.produce(value)
     topic.await_rows(5)
@@ -271,7 +271,7 @@ def deletes_change_no_other_message():
 
 def another_hint_is_no_update():
     topic = Topic('hinted', **{'bayou.value.format': 'auto', 'bayou.value.json.hints': 'at:epoch-millis'})
-    sent = [b'{"id":%d,"at":1700000000,"name":"O\\u0027Neil"}' % n for n in range(3)]
+    sent = [b'{"id":%d,"at":1700000000,"name":"O\\u0027\\u004eeil"}' % n for n in range(3)]
     for value in sent:
         producer.produce(topic.name, value)
     assert producer.flush(60) == 0
