@@ -72,7 +72,7 @@ export function produce(command: Command, cli: Cli): void {
     .option('--encoding <name>', 'code page of text that is not UTF-8, such as windows-1252', encodingName)
     .addOption(ofColumns('--key-column <column>', 'also use this column as the record key'))
     .addOption(ofColumns('--timestamp-column <column>', 'also use this column as the record timestamp'))
-    .option('--infer-types', "Parquet: do not set the topic's type hints to the types of the files")
+    .option('--infer-types', "do not set the topic's type hints to the types of the files")
     .addOption(new Option('--csv', 'same as --format csv').conflicts('keySeparator'))
     .addOption(ofCsv('--delimiter <string>', 'field delimiter (default: detect comma, semicolon, tab or pipe)'))
     .addOption(

@@ -137,6 +137,7 @@ test('backslashes are escapes where Spark and databases write them', async () =>
         null,
       ])
   assert.deepEqual(await textsOf('id,text\n1,"C:\\dir\\"\n2,"say ""\\n"" now"\n'), ['C:\\dir\\', 'say "\\n" now'])
+  assert.deepEqual(await textsOf('id,text\n1,"{""a"": ""\\\\"", ""b"": 1}"\n'), ['{"a": "\\\\", "b": 1}'])
 
   const ofCopy = 'id\ttext\n1\t"a\\tb\\\\\n2\t\\N\n3\t\\\\N\n'
   assert.deepEqual(await textsOf(ofCopy, { escapes: 'all' }), ['"a\tb\\', null, '\\N'])

@@ -153,6 +153,28 @@ test('the names of folders become fields in every format', async () => {
   }
 })
 
+test('text that looks like money stays text, unless the topic has a hint for it', async () => {
+  const path = file('release=1.10/codes.csv', 'version,code,section,price\n1.10,250.00,1.20,1.50\n1.20,401.10,A,2.50\n')
+  await output(env, ['produce', 'codes', path, '--text', 'code'])
+  assert.deepEqual(await tableOf('codes', ['release', 'version', 'code', 'section', 'price']), {
+    release: 'VARCHAR [1.10, 1.10]',
+    version: 'VARCHAR [1.10, 1.20]',
+    code: 'VARCHAR [250.00, 401.10]',
+    section: 'VARCHAR [1.20, A]',
+    price: 'DOUBLE [1.5, 2.5]',
+  })
+  await output(env, ['topics', 'create', 'amounts', '--config', 'bayou.value.json.hints=code:decimal(9,2)'])
+  await output(env, ['produce', 'amounts', path, '--text', 'code'])
+  assert.deepEqual(await tableOf('amounts', ['code']), { code: 'DECIMAL(9,2) [250.00, 401.10]' })
+})
+
+test('each JSON object gets the fields of its folder, and no other line does', async () => {
+  const path = file('stage=live/mixed.jsonl', `{"a":1} \n {"a":2}\n{ }\n{'a': 3}\n[{"a":4}]\n`)
+  assert.equal((await bayou(env, ['produce', 'spaced', path])).code, 0)
+  const objects = ['{"a":1,"stage":"live"}', ' {"a":2,"stage":"live"}', '{ "stage":"live"}']
+  assert.deepEqual(await valuesOf('spaced'), [...objects, "{'a': 3}", '[{"a":4}]'])
+})
+
 test('a folder whose files are not just rows is refused', async () => {
   const topic = await newTopic(api, 1)
   for (const name of ['mixed/a.csv', 'mixed/readme.md', 'table/a.csv', 'table/_delta_log/0.json', 'empty/_SUCCESS']) file(name, 'a\n1\n')

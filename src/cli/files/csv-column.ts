@@ -3,6 +3,7 @@
  * it leaves open, the other columns settle, or else the input is refused.
  */
 import { isIPv4 } from 'node:net'
+import { moneyType } from '../../../storage/values/json-forms/quoted-values.ts'
 import { backslash, quote } from '../../../storage/values/json/json-syntax.ts'
 import { KnownText } from '../../../storage/values/known-text.ts'
 import type { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
@@ -54,6 +55,8 @@ export class CsvColumn {
   unit: string | undefined
   /** Whether a cell is like `9,50`, and so more likely an amount than a list. */
   hasAmounts = false
+  /** Whether a cell is like `1.20`, which a table takes for money even in quotes. */
+  looksLikeMoney = false
   /** The first cell with a separator, while all cells may be IP addresses or lists such as `101,102`. Null after any other cell. */
   grouped: { readonly separator: string; readonly cell: string } | null | undefined
   /** For each two readings that have differed, the first such cell. */
@@ -100,6 +103,7 @@ export class CsvColumn {
   }
 
   note(cell: string, line: number, place: Place): void {
+    this.looksLikeMoney ||= cell.charCodeAt(0) <= 0x39 && cell.includes('.') && moneyType(cell) !== null
     if (this.#cells < COUNTED_CELLS || this.#isKey || !this.#isUsual(cell)) this.#note(cell, line, place)
   }
 

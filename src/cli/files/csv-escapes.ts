@@ -34,8 +34,10 @@ export class EscapeCheck {
   }
 
   note(cell: string, line: number): void {
-    if (this.#hasPlain || !cell.includes('\\')) return
     const isExport = this.#delimiter === '\t'
+    // Spark would have escaped a quote.
+    this.#hasPlain ||= !isExport && cell.includes('"') && /(?<!\\)"/.test(cell)
+    if (this.#hasPlain || !cell.includes('\\')) return
     // Spark quotes a cell only if it must.
     if (!isExport && !cell.includes(this.#delimiter) && !cell.includes('\n')) return
     this.#hasPlain = cell.replaceAll(isExport ? /\\[\\bfnrtv]/g : /\\\\/g, '').includes('\\')

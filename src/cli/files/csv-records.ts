@@ -129,6 +129,11 @@ export class CsvFiles {
     return `the columns are ${columns.map(column => `${column.name.slice(0, SHOWN_LENGTH)} (${column.description})`).join(', ')}`
   }
 
+  /** The columns of text that a table could take for money. To be read after `settle`. */
+  get numericTexts(): string[] {
+    return [...this.#columns.values()].filter(({ type, looksLikeMoney }) => type === 'text' && looksLikeMoney).map(({ name }) => name)
+  }
+
   /** A column without a name is null. */
   #columnsOf({ names }: Header, others: readonly string[]): (CsvColumn | null)[] {
     const { text = [], keyColumn, timestampColumn } = this.#options

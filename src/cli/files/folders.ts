@@ -3,7 +3,8 @@ import { readdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { unescape } from 'node:querystring'
 import { messageOrUndefined } from '../../../storage/json/message-json.ts'
-import { braceClose, braceOpen } from '../../../storage/values/json/json-syntax.ts'
+import { moneyType } from '../../../storage/values/json-forms/quoted-values.ts'
+import { braceClose } from '../../../storage/values/json/json-syntax.ts'
 import type { Entry } from '../record-lines.ts'
 import type { Entries } from '../schema-input.ts'
 import { isId } from './csv-readings.ts'
@@ -45,10 +46,18 @@ export function folderFieldsOf(paths: readonly (string | null)[]): FolderFields[
     const pairs = path === null ? [] : dirname(path).matchAll(/(?<=^|[/\\])([^/\\=]+)=([^/\\]*)/g)
     return new Map(Array.from(pairs, ([, name, value]) => [unescape(name!), value === NULL ? null : unescape(value!)]))
   })
+  // As a number, the version 1.10 would be 1.1.
   const isLiteral = (value: string | null): boolean =>
-    value === null || (/^(-?(0|[1-9]\d*)(\.\d+)?|true|false)$/.test(value) && !isId(value))
+    value === null || (/^(-?(0|[1-9]\d*)(\.0|\.\d*[1-9])?|true|false)$/.test(value) && !isId(value))
   const texts = new Set(all.flatMap(fields => [...fields].filter(([, value]) => !isLiteral(value)).map(([name]) => name)))
   return all.map(fields => new Map(Array.from(fields, ([name, value]) => [name, texts.has(name) ? JSON.stringify(value) : String(value)])))
+}
+
+/** The fields of text that a table could take for money. */
+export function numericTextsOf(all: readonly FolderFields[]): string[] {
+  return all.flatMap(fields =>
+    [...fields].filter(([, json]) => json.startsWith('"') && moneyType(json.slice(1, -1)) !== null).map(([name]) => name),
+  )
 }
 
 /** Adds the fields to the values that are JSON objects and lack them. `columns` are the members of all values, if they have the same. */
@@ -56,13 +65,14 @@ export async function* withFields(input: Entries, fields: FolderFields, columns:
   const lacking = [...fields].filter(([name]) => columns?.includes(name) !== true)
   if (lacking.length === 0) return yield* input
   const endOf = (some: typeof lacking): Buffer => Buffer.from(`${some.map(([name, json]) => `,${JSON.stringify(name)}:${json}`).join('')}}`)
-  const [usual, labels] = [endOf(lacking), lacking.map(([name]) => Buffer.from(JSON.stringify(name)))]
+  const usual = endOf(lacking)
   const completed = (entry: Entry): Entry => {
     const { value } = entry
-    if (value?.[0] !== braceOpen || value.at(-1) !== braceClose) return entry
-    const own = columns === null && labels.some(label => value.includes(label)) ? messageOrUndefined(String(value)) : undefined
-    const end = own === undefined ? usual : endOf(lacking.filter(([name]) => !Object.hasOwn(own as object, name)))
-    const whole = Buffer.concat([value.subarray(0, -1), value.includes('"') ? end : end.subarray(1)])
+    const own = columns === null ? messageOrUndefined(String(value)) : {}
+    if (value === null || typeof own !== 'object' || own === null || Array.isArray(own)) return entry
+    const isOwn = ([name]: readonly [string, string]): boolean => Object.hasOwn(own, name)
+    const end = lacking.some(isOwn) ? endOf(lacking.filter(field => !isOwn(field))) : usual
+    const whole = Buffer.concat([value.subarray(0, value.lastIndexOf(braceClose)), value.includes('"') ? end : end.subarray(1)])
     return { ...entry, value: whole, bytes: entry.bytes + whole.length - value.length }
   }
   for await (const entries of input) yield entries.map(completed)

@@ -10,7 +10,7 @@ import type { Entry } from '../record-lines.ts'
 import type { Entries } from '../schema-input.ts'
 import type { Terminal } from '../terminal/terminal.ts'
 import type { CsvFiles, CsvOptions } from './csv-records.ts'
-import { folderFieldsOf, withFields } from './folders.ts'
+import { folderFieldsOf, numericTextsOf, withFields } from './folders.ts'
 import { formatOf } from './formats.ts'
 import type { Format, FormatOptions } from './formats.ts'
 import { jsonValues } from './json-values.ts'
@@ -104,7 +104,10 @@ export async function checkedInputs(sources: readonly Source[], options: InputOp
       await checking(source, async () => {
         for await (const _ of entries(true));
       })
-    const hints = types === null || types.byPath.size === 0 ? [] : await carryTypes(api, topic, detail, types)
+    // A hint would change the column of the records that a topic has.
+    if ((detail?.records ?? 0) === 0)
+      for (const name of [...numericTextsOf(folderFields), ...(csv?.numericTexts ?? [])]) types?.texts.add(name)
+    const hints = types === null || types.byPath.size + types.texts.size === 0 ? [] : await carryTypes(api, topic, detail, types)
     if (hints.length > 0) terminal.inform(`${topic} has got the type hints ${hints.map(hint => hint.join(':')).join(', ')}`)
   } catch (error) {
     if (!(error instanceof ApiError)) throw error

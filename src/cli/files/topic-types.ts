@@ -1,4 +1,4 @@
-/** Carries the types of Parquet files to a topic as type hints, so that its table does not infer them from the JSON of the rows. */
+/** Carries the types of files to a topic as type hints, so that its table does not infer them from the JSON of the rows. */
 import { parsedDecimalType, widerDecimal } from '../../../storage/values/decimal-type.ts'
 import { HINTS, hintFor, pairsIn } from '../../../storage/values/json-forms/hints.ts'
 import type { Hint, HintPair } from '../../../storage/values/json-forms/hints.ts'
@@ -12,6 +12,7 @@ import { recentTypes } from './topic-facts.ts'
 export const INFER_HINT = 'To send the rows all the same, and let the table infer its types from them, use --infer-types.'
 
 type Replacements = Readonly<Record<string, string | null>>
+type Wanted = Omit<FileTypes, 'add'>
 
 const COLUMNS = 'bayou.value.columns.max'
 const COLUMNS_MAX = 1000
@@ -32,6 +33,9 @@ export class FileTypes {
   /** The scalar fields that have only nulls. */
   readonly blanks = new Set<string>()
 
+  /** The fields of CSV and of folders that need the hint `text`. They give way to the topic's own hints. */
+  readonly texts = new Set<string>()
+
   /** Throws ApiError. */
   add(path: string, type: string, isBlank = false): void {
     if (type.startsWith('decimal') && parsedDecimalType(type) === null)
@@ -48,12 +52,8 @@ export class FileTypes {
 }
 
 /** Sets the configs that the topic lacks for these types, and returns the new hints. `detail` is null for a new topic. Throws ApiError. */
-export async function carryTypes(
-  api: Client,
-  topic: string,
-  detail: TopicDetail | null,
-  { byPath, blanks }: FileTypes,
-): Promise<HintPair[]> {
+export async function carryTypes(api: Client, topic: string, detail: TopicDetail | null, types: FileTypes): Promise<HintPair[]> {
+  const { byPath } = types
   const stated = [...byPath].filter(([, type]) => !evident.has(type)).map(([path]) => path)
   // An empty request creates the topic as its first record would.
   if (detail === null) await api.produce(topic, [])
@@ -62,8 +62,8 @@ export async function carryTypes(
     const config = (wanted: string): string => configs.find(({ name }) => name === wanted)?.value ?? ''
     if (config('bayou.value.format') === 'bytes') return []
     const [own, known, columns] = [pairsIn(config(HINTS)), await recentTypes(api, detail), columnsFor(byPath)]
-    const set = async (replacements: Replacements, blank: ReadonlySet<string>): Promise<HintPair[]> => {
-      const hints = withTypes(own, { byPath, blanks: blank }, known, replacements)
+    const set = async (replacements: Replacements, wanted: Wanted): Promise<HintPair[]> => {
+      const hints = withTypes(own, wanted, known, replacements)
       const added = hints.filter(hint => !own.includes(hint))
       const changes = {
         ...(added.length > 0 && { [HINTS]: hints.map(hint => hint.join(':')).join() }),
@@ -72,14 +72,15 @@ export async function carryTypes(
       if (Object.keys(changes).length > 0) await api.call('PATCH /topics/:topic/configs', { topic, configs: changes })
       return added
     }
-    return await set((detail?.records ?? 0) > 0 ? wide : {}, blanks).catch(async (error: unknown) => {
+    return await set((detail?.records ?? 0) > 0 ? wide : {}, types).catch(async (error: unknown) => {
       if (!(error instanceof ApiError) || error.code !== 'INVALID_CONFIG') throw error
-      return await set(old, new Set())
+      return await set(old, { byPath, blanks: new Set(), texts: new Set() })
     })
   } catch (error) {
     if (!(error instanceof ApiError) || error.code === 'INVALID_RECORD') throw error
     if (error.status === 403 && stated.length === 0) return []
-    const names = stated.slice(0, LISTED_MAX).join(', ') + (stated.length > LISTED_MAX ? ' and others' : '')
+    const all = [...stated, ...types.texts]
+    const names = all.slice(0, LISTED_MAX).join(', ') + (all.length > LISTED_MAX ? ' and others' : '')
     const problem = `${topic} cannot get the types of the columns ${names}: ${error.message.replace(/\.$/, '')}`
     throw new ApiError(error.status, error.code, problem, INFER_HINT)
   }
@@ -88,7 +89,7 @@ export async function carryTypes(
 /** Returns the hints `own` with those that `types` need. `known` are the types of the topic's newest records. Throws ApiError. */
 function withTypes(
   own: readonly HintPair[],
-  { byPath: types, blanks }: { readonly byPath: ReadonlyMap<string, string>; readonly blanks: ReadonlySet<string> },
+  { byPath: types, blanks, texts }: Wanted,
   known: ReadonlyMap<string, ColumnType>,
   replacements: Replacements,
 ): HintPair[] {
@@ -99,6 +100,7 @@ function withTypes(
     )
   const needed = new Map<string, string>()
   const ownType = typeFinder(own)
+  for (const path of texts) if (!types.has(path) && ownType(path) === undefined) needed.set(path, 'text')
   for (const [path, type] of types) {
     const [hint, kind] = [ownType(path), known.get(path)]
     if (hint === undefined && kind !== undefined && kind !== kindOf(type)) throw conflict(path, `${kind}s`)
