@@ -58,6 +58,8 @@ test('the table has the types and values that DuckDB reads from the file', async
     tags: `MAP {['env', 'Env', 'a'][range + 1]: '12'}`,
     prices: `[MAP {'a': {net: 1.10::DECIMAL(5,2)}}]`,
     'a.b': '2::DOUBLE',
+    sensor_123456789: 'range',
+    'ann@example.com': 'true',
     part: '{a: 1, b: NULL::DATE}',
     ...Object.fromEntries(blanks.map((type, at) => [`blank${at}`, `NULL::${type}`])),
   }

@@ -1,5 +1,6 @@
 /** Carries the types of files to a topic as type hints, so that its table does not infer them from the JSON of the rows. */
 import { parsedDecimalType, widerDecimal } from '../../../storage/values/decimal-type.ts'
+import { idRank, idRankOf } from '../../../storage/values/ids.ts'
 import { HINTS, hintFor, pairsIn } from '../../../storage/values/json-forms/hints.ts'
 import type { Hint, HintPair } from '../../../storage/values/json-forms/hints.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
@@ -18,7 +19,7 @@ const COLUMNS = 'bayou.value.columns.max'
 const COLUMNS_MAX = 1000
 const LISTED_MAX = 5
 /** JSON shows these types by itself. */
-const evident: ReadonlySet<string | null> = new Set([null, 'bigint', 'boolean', 'date', 'timestamp', 'local-timestamp', 'struct'])
+const evident: ReadonlySet<string> = new Set(['bigint', 'boolean', 'date', 'timestamp', 'local-timestamp'])
 /** The records that a topic has may not fit into a narrow column. */
 const wide: Replacements = { int: 'bigint', float: 'double' }
 /** For a cluster that can still be rolled back. */
@@ -54,7 +55,7 @@ export class FileTypes {
 /** Sets the configs that the topic lacks for these types, and returns the new hints. `detail` is null for a new topic. Throws ApiError. */
 export async function carryTypes(api: Client, topic: string, detail: TopicDetail | null, types: FileTypes): Promise<HintPair[]> {
   const { byPath } = types
-  const stated = [...byPath].filter(([, type]) => !evident.has(type)).map(([path]) => path)
+  const stated = [...byPath].filter(([path, type]) => needsHint(path, type)).map(([path]) => path)
   // An empty request creates the topic as its first record would.
   if (detail === null) await api.produce(topic, [])
   try {
@@ -109,7 +110,7 @@ function withTypes(
     const usable = Object.hasOwn(replacements, wanted) ? replacements[wanted]! : wanted
     if (hint === undefined && kind === undefined && blanks.has(path)) needed.set(path, `${usable}!`)
     // Text stays text without a hint, and a new hint would make the table backfill.
-    else if (wanted !== hint && (hint !== undefined || (!evident.has(usable) && !(usable === 'text' && kind === 'text'))))
+    else if (wanted !== hint && (hint !== undefined || (needsHint(path, usable) && !(usable === 'text' && kind === 'text'))))
       needed.set(path, usable)
   }
   // A hint cannot have a comma, or spaces at its ends, but `*` matches them.
@@ -123,6 +124,11 @@ function withTypes(
     if (hint !== undefined && joined(hint, type) !== hint) throw conflict(path, `the hint ${hint}`)
   }
   return hints
+}
+
+/** A field that is named like an id gets no column without a hint. */
+function needsHint(path: string, type: string | null): boolean {
+  return type !== null && type !== 'struct' && (!evident.has(type) || idRankOf(path) === idRank.sure)
 }
 
 /** Returns the function that finds the type of the first hint for a field. */
