@@ -1,4 +1,4 @@
-/** The files that swaps replace stay below three times the table plus 32 MB. */
+/** The files that swaps replace stay below three times the table plus 16 MB. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
@@ -17,7 +17,7 @@ test('of twelve fields that widen one after the other, the last wait and share o
       const { bytes } = scene.snapshot
       for (const name of names) await scene.flush(`{"${name}":0.5}`)
       const swaps = typingOf(scene.snapshot.metadata)!.epoch
-      assert.equal(swaps, Math.floor(3 + 32e6 / bytes))
+      assert.equal(swaps, Math.floor(3 + 16e6 / bytes))
       assert.ok(swaps < names.length - 1)
       assert.match(scene.progress!.problem!, /goes on by itself/)
 

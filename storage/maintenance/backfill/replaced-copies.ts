@@ -6,7 +6,7 @@ import type { MaintainedShard, MaintenanceDependencies } from '../job.ts'
 import { keepingOf } from '../keeping.ts'
 
 const COPIES_MAX = 3
-const SPARE_BYTES = 32_000_000
+const SPARE_BYTES = 16_000_000
 
 /** The `problem` of a backfill that has no room. */
 export const postponed =
