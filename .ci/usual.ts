@@ -24,6 +24,7 @@ export const postponed: readonly string[] = [
   'test/auto/histories.slow.ts',
   'test/http/grid.slow.ts',
   'test/schemas/referees.slow.ts',
+  'test/sql/published-sets.slow.ts',
   'test/doctor/every-object.slow.ts',
 ]
 

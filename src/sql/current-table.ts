@@ -21,7 +21,6 @@ import type { RowFacts } from '../../storage/current/flaws.ts'
 import { currentTableOf } from '../../storage/current/location.ts'
 import { hasFirstRecords, mayHaveLost, notedStartOf, withEdits } from '../../storage/current/losses.ts'
 import { hasChangedColumns } from '../../storage/current/changed-columns.ts'
-import type { Flaw } from '../../storage/current/source-flaws.ts'
 import { appIds, fileFactsOf, withValues } from '../../storage/current/table-format.ts'
 import type { Facts, RowFlaw } from '../../storage/current/table-format.ts'
 import { envelopesOf } from '../../storage/current/envelopes.ts'
@@ -35,21 +34,21 @@ import { idHeaders } from '../../storage/values/schema/schema-ids.ts'
 import { fileColumn, rowColumn } from './calls.ts'
 import { emptyFor, hasReturnedToBytes, readStep, storedOf } from './changes/apply.ts'
 import type { ReadStep, Source, StepParts, Stored } from './changes/apply.ts'
-import { changedOf, flawsColumn, goneColumn, hasKeyOf, keysOf, messageColumns, momentColumns, namesOf, nullAs } from './changes/columns.ts'
+import { changedOf, flawsColumn, goneColumn, hasKeyOf, keysOf, messageColumns, momentColumns, namesOf } from './changes/columns.ts'
 import { outlasting, rankColumn, storedColumns } from './changes/columns.ts'
 import { shapeOf, storedValue } from './changes/shape.ts'
 import { structIn } from './declared-decimals.ts'
 import { SqlError } from './errors.ts'
-import type { TableUse } from './fields/table-use.ts'
+import { hasTypedRows, hiddenColumns } from './fields/topic-view.ts'
 import { folded, identifier, literal } from './sql-text.ts'
-import { typedValue } from './sql-types.ts'
+import { typedList } from './sql-types.ts'
 import { tableOf } from './tables.ts'
-import type { MaintainedRows, MaintainedTopic } from './view.ts'
+import type { MaintainedRows, MaintainedTopic, ViewFlaw } from './view.ts'
 import { configsOf } from '../topics/topic-configs.ts'
 
 /** Returns null if the topic has no Delta table yet. Throws SqlError if the rows need a current-state table that does not exist. */
 export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<MaintainedRows | null> {
-  const { job, id, topic, table, current, values, layouts, uses, lacks } = maintained
+  const { job, id, topic, table, current, values, layouts, lacks } = maintained
   if (table.state === null) return null
   const source = { ...table, state: table.state }
   const progress = typingProgress(source.state, values)
@@ -98,32 +97,29 @@ export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<Mai
   if (read.isDoubtful) lacks.push(`current.${topic.name} ${DOUBTFUL}. Try again.`)
   const found = await flawedPartsOf(maintained, rows, stored, facts, outcome.flaws.filter(isFlaw))
   const parts = found.map(part => ({ ...part, flaws: part.flaws.filter(isFlaw) }))
-  const flaws = tableFlawsOf(facts, parts).filter(flaw => uses.some(use => isRead(flaw, use, columns)))
-  for (const { text } of flaws)
-    lacks.push(`current.${topic.name} differs from ${facts.isDatabase ? 'the database' : 'its source'}: ${text}.`)
-  if (flaws.length > 0 && hasTable) lacks.push(acceptAdvice(topic.name))
+  const flaws = tableFlawsOf(facts, parts).map((flaw): ViewFlaw => ({
+    texts: [
+      `current.${topic.name} differs from ${facts.isDatabase ? 'the database' : 'its source'}: ${flaw.text}.`,
+      ...(hasTable ? [acceptAdvice(topic.name)] : []),
+    ],
+    affects: flaw.columns && (name => concerns(flaw, name)),
+  }))
   if (!hasTable && isCompacted(topic))
     for (const text of compactionFlawsOf(facts)) lacks.push(`current.${topic.name} may differ from its source: ${text}.`)
   // Hides former columns (which the topic has lost by a change of its format) if they are all null, as the table will after the upsert.
   // Such a column would hide the field of the same name in `value`.
   const emptied = formerColumnsIn(facts, parts).length === 0 ? facts.formerColumns : undefined
   const shown = columns.filter(({ name }) => emptied?.includes(name) !== true)
+  const ofRecords = recordValuesOf(columns, source, facts)
   return {
-    select: `SELECT ${shown.map(field => `${typedValue(field, identifier(field.name))} AS ${identifier(field.name)}`).join(', ')} FROM ${rows}`,
+    rows: `(SELECT ${typedList(shown)}, ${hiddenColumns(name => ofRecords.get(name))} FROM ${rows})`,
     columns: shown,
     dropped: read.dropped,
-    records: asRecords(rows, columns, source, facts),
+    hasTable,
+    hasMessagesInTopic: hasTypedRows(maintained),
+    flaws: [...backfillFlawsOf(maintained, source, progress), ...flaws],
     files: [...stored.files.map(file => withValues(file, facts)), ...step.files],
   }
-}
-
-/** Whether a statement reads what a flaw affects. */
-function isRead(flaw: Flaw, { paths, stars, rowNames, filter }: TableUse, columns: readonly DeltaField[]): boolean {
-  if (filter === 'false') return false
-  const names = columns.map(({ name }) => folded(name))
-  const excepts = rowNames.some(name => !names.includes(folded(name))) ? [[]] : stars
-  const read = [...paths.flat(), ...names.filter(name => excepts.some(except => !except.includes(name)))]
-  return flaw.columns === undefined || read.some(name => concerns(flaw, name))
 }
 
 interface Start {
@@ -136,10 +132,9 @@ interface Start {
 
 /** Returns what the next upsert will do, if that fits into one step. Otherwise notes the lack, or refuses if no table is kept. */
 function startOf(maintained: MaintainedTopic, source: Source, progress: TypingProgress | null): Start {
-  const { topic, current, values, limits, uses, lacks, passing } = maintained
+  const { topic, current, values, limits, passing } = maintained
   const { state, fields } = source
   const whole = (): BacklogStep => new Backlog(state, topic.partitions, () => 0).take(limits)
-  const lacksValues = (until: string): string => `Rows of current.${topic.name} may lack values until ${until}.`
   const inOneStep = (backlog: Backlog): BacklogStep => {
     const [waiting, step] = [backlog.rows, backlog.take(limits)]
     if (!step.isLast)
@@ -149,12 +144,7 @@ function startOf(maintained: MaintainedTopic, source: Source, progress: TypingPr
   const isTyping = progress !== null && progress.files > 0
   const partitions = Array.from({ length: topic.partitions }, (_, partition) => partition)
   const stored = current && storedIn(current, topic.name)
-  const hasOtherColumns =
-    stored !== null && ((progress !== null && hasChangedColumns(stored.facts, state)) || hasReturnedToBytes(stored, source, values))
-  if (isTyping && (hasOtherColumns || dependsOnBackfill(progress, state, uses)))
-    (progress.problem === undefined ? passing : lacks).push(
-      lacksValues(`its topic is typed again: bayou table ${topic.name} shows how far that is`),
-    )
+  const hasOtherColumns = stored !== null && differsInColumns(stored, source, values, progress)
   if (current === null || stored === null) {
     const isDue = currentTableOf(topic) !== null
     const step = isDue ? inOneStep(new Backlog(state, topic.partitions, () => 0)) : whole()
@@ -188,19 +178,27 @@ function startOf(maintained: MaintainedTopic, source: Source, progress: TypingPr
     if (step.isLast && getsRows && hasFirstRecords(state, topic) && withEdits(stored.facts, state).isEdited !== true)
       return { stored: emptyFor(source), isAnew: true, step, upserted: [] }
     if (step.isLast) return { stored, isAnew: false, step, upserted: partitions.map(partition => [partition, upsertedOf(partition)]) }
-    passing.push(lacksValues('the new columns of its topic are merged into its table'))
+    passing.push(`Rows of current.${topic.name} may lack values until the new columns of its topic are merged into its table.`)
   }
   return { stored, isAnew: false, step: inOneStep(new Backlog(state, topic.partitions, upsertedOf)), upserted: [] }
 }
 
+function differsInColumns(stored: Stored, source: Source, values: MaintainedTopic['values'], progress: TypingProgress | null): boolean {
+  return (progress !== null && hasChangedColumns(stored.facts, source.state)) || hasReturnedToBytes(stored, source, values)
+}
+
 /** A backfill that only changes the types of some columns concerns no statement that reads others. Any field of an envelope may decide on a row. */
-function dependsOnBackfill({ stale, changing }: TypingProgress, { metadata }: TableState, uses: readonly TableUse[]): boolean {
-  const rowPrefixes = envelopesOf(metadata).flatMap(outer => ['before', 'after'].map(name => [...outer, name, ''].join('.')))
+function backfillFlawsOf({ topic, current, values }: MaintainedTopic, source: Source, progress: TypingProgress | null): ViewFlaw[] {
+  if (progress === null || progress.files === 0) return []
+  const { stale, changing, problem } = progress
+  const rowPrefixes = envelopesOf(source.state.metadata).flatMap(outer => ['before', 'after'].map(name => [...outer, name, ''].join('.')))
   const isOfRow = (path: string): boolean =>
     rowPrefixes.length === 0 ? !path.startsWith('_') : rowPrefixes.some(prefix => path.startsWith(prefix))
-  if (stale.length > 0 || changing.length === 0 || !changing.every(isOfRow)) return true
+  const hasOtherColumns = current !== null && differsInColumns(storedIn(current, topic.name), source, values, progress)
+  const isOfAll = hasOtherColumns || stale.length > 0 || changing.length === 0 || !changing.every(isOfRow)
   const flaw = { text: '', causes: [], columns: changing.flatMap(path => path.split('.')) }
-  return uses.some(use => use.stars.length + use.rowNames.length > 0 || isRead(flaw, use, []))
+  const text = `Rows of current.${topic.name} may lack values until its topic is typed again: bayou table ${topic.name} shows how far that is.`
+  return [{ texts: [text], mayPass: problem === undefined, affects: isOfAll ? undefined : name => concerns(flaw, name) }]
 }
 
 function isCompacted(topic: TopicRecord): boolean {
@@ -251,15 +249,6 @@ async function flawedPartsOf(
     tables: { [table]: oldestMs },
     empty: groups.filter((_, at) => isNull[at]).flat(),
   }))
-}
-
-/** Returns a relation that has the rows with the columns of the topic's table, for the checks in `fields/`. */
-function asRecords(rows: string, columns: readonly DeltaField[], source: Source, facts: Facts): string {
-  const values = recordValuesOf(columns, source, facts)
-  const list = source.fields.map(field =>
-    values.has(field.name) ? `${values.get(field.name)} AS ${identifier(field.name)}` : nullAs(field),
-  )
-  return `(SELECT ${list.join(', ')}, ${fileColumn}, ${rowColumn} FROM ${rows})`
 }
 
 /** Returns a SQL expression, by column name, for each column of the topic's table that can be computed from a stored row. */

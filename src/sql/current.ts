@@ -3,7 +3,6 @@ import { envelopesOf } from '../../storage/current/envelopes.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
 import { whyNoCurrentState } from '../topics/current-topics.ts'
-import { namesOf } from './changes/columns.ts'
 import { shapeOf } from './changes/shape.ts'
 import type { Shape } from './changes/shape.ts'
 import { maintainedRowsOf } from './current-table.ts'
@@ -23,8 +22,6 @@ export const current: View = {
 
   hasRecords: source => shapeIn(source)?.kind !== 'envelopes',
   columns: source => shapeIn(source)?.columns.map(({ field }) => field) ?? source.fields.filter(({ name }) => name !== templateColumn),
-  // Only a topic that has no Delta table yet gets here.
-  select: (source, rows) => `SELECT ${namesOf(current.columns(source))} FROM ${rows}`,
 }
 
 function shapeIn({ metadata, fields }: ViewSource): Shape | null {

@@ -10,7 +10,7 @@ import type { TableFile } from '../../storage/delta/table-file.ts'
 import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
 import { STEP_ITEMS } from '../../storage/tasks/time-slices.ts'
 import { dataPath, resultPath, vectorPath } from './calls.ts'
-import type { Ask, EarlyStop, EncodedRows, Inspection, MountedFile, RowsToEncode, Scope, Selected } from './calls.ts'
+import type { Ask, Calls, EncodedRows, Inspection, MountedFile, ResultForm, RowsToEncode, Scope, Selected } from './calls.ts'
 import type { ChangeCall, ChangeCalls } from './changes/calls.ts'
 import type { DuckDbProcess } from './child-process.ts'
 import { TableCopy, assertCopyable } from './copy.ts'
@@ -136,15 +136,12 @@ export class Job {
     return this.unlessEnded(this.#parts.child.call('inspect', { sql }))
   }
 
-  /** Returns those of the `names` (`key` and `value`) that may be bytes where an inspected statement makes text or JSON of them. */
-  async bytesAmong(names: readonly string[], sql: string): Promise<string[]> {
-    const bytes = names.length === 0 ? [] : await this.unlessEnded(this.#parts.child.call('bytesAsText', { sql }))
-    return names.filter(name => bytes.includes(name))
-  }
-
-  /** Returns null unless an inspected statement may be answered from some of the rows of its only table, as with a LIMIT. */
-  earlyStopOf(sql: string): Promise<EarlyStop | null> {
-    return this.unlessEnded(this.#parts.child.call('earlyStopOf', { sql }))
+  /** Asks about a statement, without reading any table. */
+  ask<Name extends 'withParameters' | 'mentions' | 'plan' | 'uses'>(
+    name: Name,
+    input: Parameters<Calls[Name]>[0],
+  ): Promise<ReturnType<Calls[Name]>> {
+    return this.unlessEnded(this.#parts.child.call(name, input))
   }
 
   /** For statements of the broker only: they may write into the folder, and cannot read the rows of tables. */
@@ -173,10 +170,15 @@ export class Job {
    * passed `inspect`. Each of `rows` is the JSON of some rows, with commas between them. Also rejects with the errors of copying:
    * FileGoneError, StoreError and DeltaError. The job can go on after a FileGoneError.
    */
-  async selectJson(sql: string, limit: number, scope: Scope = 'query', maySpill = false): Promise<Selected & { readonly rows: string[] }> {
+  async selectJson(
+    sql: string,
+    limit: number,
+    scope: Scope = 'query',
+    form: ResultForm = {},
+  ): Promise<Selected & { readonly rows: string[] }> {
     const rows: string[] = []
     const supply = (ask: Ask): Promise<void> => (this.#copying = this.#supply(ask))
-    return { ...(await this.unlessEnded(this.#parts.child.call('select', { sql, limit, scope, maySpill }, { rows, supply }))), rows }
+    return { ...(await this.unlessEnded(this.#parts.child.call('select', { sql, limit, scope, ...form }, { rows, supply }))), rows }
   }
 
   async #supply(ask: Ask): Promise<void> {

@@ -9,27 +9,28 @@ import { eachInSteps, runInSlices, sortInSteps } from '../../storage/tasks/time-
 import type { Steps } from '../../storage/tasks/time-slices.ts'
 import type { TopicId } from '../../storage/types.ts'
 import { resultPath } from './calls.ts'
-import type { Column, Inspection, TableReference } from './calls.ts'
+import type { Column, Inspection, StatementParameters, TableReference, WrittenNames } from './calls.ts'
 import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
-import { hasTypedRows, includesValue, messagesOfKeys, namesValue, withMessages } from './fields/messages.ts'
-import { withMessageFields } from './fields/message-fields.ts'
-import { withoutInnerNames } from './fields/table-use.ts'
-import type { TableUse } from './fields/table-use.ts'
-import { topicViewOf } from './fields/topic-view.ts'
+import { hasTypedRows, topicViewOf } from './fields/topic-view.ts'
 import type { FieldServices, TopicView } from './fields/topic-view.ts'
+import { wholeAnswerTo } from './fields/whole-answer.ts'
+import { SHOW_TABLES, defineSchemaView, isSchemaView } from './information-schema.ts'
+import type { Catalog } from './information-schema.ts'
 import type { Job } from './job.ts'
 import { withRenames } from './renames.ts'
 import type { Rename } from './renames.ts'
 import type { ResultFile } from './result-files.ts'
 import { identifier } from './sql-text.ts'
 import type { Table } from './tables.ts'
-import type { MaintainedRows, View } from './view.ts'
+import type { View } from './view.ts'
 import { viewOf } from './views.ts'
 
 export interface Query {
   readonly sql: string
+  readonly parameters?: StatementParameters | undefined
   readonly sinceMs: number | null
+  readonly asObjects?: boolean
   readonly limit: number
   /** Whether lacks are only warnings. Absent if the caller has no such choice, as in an erasure. */
   readonly allowIncomplete?: boolean
@@ -37,14 +38,14 @@ export interface Query {
   readonly file?: ResultFile | undefined
   /** For the broker's own statements: views that add to or replace the usual ones, by the first part of a table name. */
   readonly schemas?: ReadonlyMap<string, View>
-  /** For the broker's own statements: the names that a user has written. No other name is ambiguous. */
-  readonly writtenNames?: readonly string[] | undefined
+  /** For the broker's own statements: the names in the part that a user has written. No other name is ambiguous. */
+  readonly written?: WrittenNames
   /** Reads the columns as other Delta readers do, also where a release before 0.8.0 wrote the first value of a repeated field. */
   readonly keepsFirstValues?: boolean
 }
 
 /** The topics, as one user may read them. */
-export interface Topics extends FieldServices {
+export interface Topics extends FieldServices, Catalog {
   readonly stepLimits: StepLimits
   /** Null unless the topic keeps a current-state table. The function returns its newest version, or null if there is none yet. */
   openCurrent(topic: TopicRecord, isStaleOk: boolean): (() => Promise<TableState | null>) | null
@@ -56,7 +57,7 @@ export interface Topics extends FieldServices {
 
 export interface Answer {
   readonly columns: Column[]
-  /** Each item is the JSON of some rows, with commas between them, as `Job.selectJson` returns it. */
+  /** Each item is the JSON of some rows, with commas between them, as `Job.selectJson` returns it. There may be none if it has lacks. */
   readonly rows: string[]
   readonly truncated: boolean
   readonly tables: { name: string; version: number | null; files: number; bytes: number }[]
@@ -64,7 +65,7 @@ export interface Answer {
   readonly warnings: string[]
   /** What the result is known to lack, each with its remedy. */
   readonly lacks: string[]
-  readonly suggestions: Suggestion[]
+  readonly suggestions: readonly Suggestion[]
   /** Whether a running backfill or upsert may remove some of the lacks. */
   readonly mayPass: boolean
 }
@@ -101,9 +102,16 @@ const READ_TRIES = 3
 /** DuckDB's own catalogs and schemas, in which no view can be created. */
 const RESERVED = new Set(['system', 'temp', 'memory', 'main', 'information_schema', 'pg_catalog'])
 
-export async function runQuery(job: Job, query: Query, topics: Topics): Promise<Answer> {
+export async function runQuery(job: Job, given: Query, topics: Topics): Promise<Answer> {
+  const { sql, parameters } = given
+  const query = parameters === undefined ? given : { ...given, sql: await job.ask('withParameters', { sql, parameters }) }
   const inspection = await job.inspect(query.sql)
-  const names = await namesOf(inspection.references, query, topics)
+  if (inspection.showsTables) return await runQuery(job, { ...query, sql: SHOW_TABLES, parameters: undefined }, topics)
+  const names = await namesOf(
+    inspection.references.filter(({ path }) => !isSchemaView(path)),
+    query,
+    topics,
+  )
   job.isOpeningTables = true
   const sources = await openAll(job, names, query.sinceMs, topics)
   job.isOpeningTables = false
@@ -116,71 +124,43 @@ export async function runQuery(job: Job, query: Query, topics: Topics): Promise<
   }
 }
 
-async function answer(
-  job: Job,
-  { sql, sinceMs, limit, file, writtenNames, keepsFirstValues = false }: Query,
-  { inspection: parsed, names, sources, topics }: Opened,
-): Promise<Answer> {
-  const columnsOf = (path: readonly string[]): string[] => {
-    const { view, topic } = names.find(name => pathText(name.path) === pathText(path))!
-    const { fields, state } = sources.get(topic.id)!.table
-    return view.maintained === undefined ? view.columns({ topic, fields, metadata: state?.metadata ?? null }).map(({ name }) => name) : []
-  }
-  const inspection = { ...parsed, tableUses: parsed.tableUses.map(use => withoutInnerNames(use, columnsOf)) }
-  const usesOf = ({ path }: Name): TableUse[] => inspection.tableUses.filter(use => pathText(use.table) === pathText(path))
-  const readsMessages = (name: Name): boolean => name.view.maintained === undefined && usesOf(name).some(includesValue)
+async function answer(job: Job, query: Query, { inspection, names, sources, topics }: Opened): Promise<Answer> {
+  const { sql, sinceMs, limit, file, asObjects } = query
   for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true, hasMessages: hasTypedRows(source) })
-  const warnings: string[] = []
   const lacks: string[] = []
   const passing: string[] = []
-  const definitions: string[] = []
   const renames: Rename[] = []
   const views: TopicView[] = []
   for (const [index, name] of names.entries()) {
     const { view, topic } = name
-    const { rows: all, table, current } = sources.get(topic.id)!
+    const { rows: mounted, table, current = null } = sources.get(topic.id)!
     const formats = topics.formatsOf(topic)
-    const uses = usesOf(name)
-    const common = { job, topic, table, uses, warnings, lacks, passing }
-    const ofMaintained = { ...common, id: `bayou current ${index}`, limits: topics.stepLimits, values: formats.values }
-    const maintained = (await view.maintained?.({ ...ofMaintained, layouts: topics.layouts, current: current ?? null })) ?? null
-    const rows = maintained?.records ?? view.narrow?.(all, table) ?? all
+    const ofMaintained = { job, topic, table, current, lacks, passing, id: `bayou current ${index}`, values: formats.values }
+    const maintained = (await view.maintained?.({ ...ofMaintained, limits: topics.stepLimits, layouts: topics.layouts })) ?? null
+    const rows = view.narrow?.(mounted, table) ?? mounted
     const isCut = sinceMs !== null && view.takesSince(topic)
     if (sinceMs !== null && !isCut)
       lacks.push(`"since" does not apply to ${name.path.join('.')}: all its rows count. Leave it out, and filter with WHERE.`)
-    const source = { topic, fields: table.fields, metadata: table.state?.metadata ?? null }
-    const covered = isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows
-    const isTyped = hasTypedRows({ topic, table })
-    const selectFrom = (relation: string): string => view.select(source, isTyped ? withMessages(relation) : relation)
-    const select = maintained?.select ?? selectFrom(covered)
+    const records = isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows
     const path = keepsName(name, names) ? name.path : [`bayou view ${index}`]
-    for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
+    for (let parts = 1; parts < path.length; parts++) await job.execute(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
     if (path !== name.path) renames.push(...name.references.map(reference => ({ reference, to: pathText(path) })))
     await job.pauseFor(table)
-    const seen = {
-      ...topicViewOf(name, { name: pathText(path), select, selectFrom, rows: covered, table }, formats, inspection),
-      writtenNames,
-    }
-    const shown = maintained === null ? seen : ofMaintainedRows(seen, maintained)
-    if (!isTyped || !shown.hasRecords || (maintained !== null && view.narrow !== undefined)) views.push(shown)
-    else if (maintained === null) views.push({ ...shown, messages: { records: covered } })
-    else {
-      const messages = messagesOfKeys(job, shown, all)
-      // A star takes the messages only if the statement reads the whole topic anyway.
-      const isTopicRead = current === undefined || names.some(other => other.topic.id === topic.id && readsMessages(other))
-      const withValue = namesValue(shown) || (isTopicRead && uses.some(includesValue)) ? await messages?.select() : undefined
-      if (namesValue(shown)) lacks.push(...(withValue?.lacks ?? []))
-      views.push({ ...shown, messages, select: withValue?.select ?? select })
-    }
-    definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${views.at(-1)!.select}`)
+    const isOfTable = maintained === null && rows === mounted
+    views.push(topicViewOf(name, { name: pathText(path), table, mounted, records, isOfTable }, formats, maintained))
   }
-  if (definitions.length > 0) await job.execute(definitions.join(';\n'))
+  const ofSchema = inspection.references.filter(({ path }) => isSchemaView(path))
+  for (const references of Map.groupBy(ofSchema, ({ path }) => path.at(-1)!.toLowerCase()).values()) {
+    const to = await defineSchemaView(job, references[0]!.path, topics)
+    renames.push(...references.map(reference => ({ reference, to })))
+  }
 
-  const renamed = withRenames(sql, renames)
-  const select = () => job.selectJson(renamed, limit, 'query', file !== undefined)
-  const checked = await withMessageFields({ job, sql, renamed, views, inspection, services: topics, keepsFirstValues }, select)
-  const { columns, rows, rowCount, cutAt, isInFile } = checked.result
-  warnings.push(...checked.warnings)
+  const referencesOf = renames.length > 0 ? null : (view: TopicView) => names[views.indexOf(view)]!.references
+  const form = { maySpill: file !== undefined, asObjects }
+  const question = { ...query, sql: withRenames(sql, renames), inspection, limit, form, views, referencesOf }
+  const checked = await wholeAnswerTo(job, question, topics)
+  const { columns = [], rows = [], rowCount = 0, cutAt = null, isInFile } = checked.result ?? {}
+  const warnings = [...checked.warnings]
   lacks.push(...checked.lacks)
   await file?.take(isInFile === true ? join(job.folder, resultPath) : null)
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
@@ -198,17 +178,6 @@ async function answer(
     lacks: [...passing, ...lacks],
     suggestions: checked.suggestions,
     mayPass: checked.mayPass || passing.length > 0,
-  }
-}
-
-function ofMaintainedRows(view: TopicView, { columns, dropped, files }: MaintainedRows): TopicView {
-  return {
-    ...view,
-    selectFrom: undefined,
-    columns,
-    dropped,
-    table: { ...view.table, files },
-    progress: view.progress && { ...view.progress, stale: [] },
   }
 }
 

@@ -14,6 +14,11 @@ export function typedValue({ type, sqlType }: DeltaField, value: string): string
   return cast(value, type, typeIn(type, sqlType))
 }
 
+/** Returns a select list with these columns as SQL sees them. */
+export function typedList(fields: readonly DeltaField[]): string {
+  return fields.map(field => `${typedValue(field, identifier(field.name))} AS ${identifier(field.name)}`).join(', ')
+}
+
 function typeIn(type: DeltaType, sqlType: SqlType | undefined): DeltaType {
   if (type.kind === 'array') return { ...type, element: typeIn(type.element, sqlType) }
   if (type.kind === 'map') return { ...type, value: typeIn(type.value, sqlType) }

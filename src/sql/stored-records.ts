@@ -15,8 +15,10 @@ import { nextColumns, shapeOf, storedValue } from './changes/shape.ts'
 import { recordValuesOf, storedIn } from './current-table.ts'
 import { structIn } from './declared-decimals.ts'
 import { messageColumns } from './fields/columns.ts'
+import { hiddenColumns } from './fields/topic-view.ts'
 import type { Job } from './job.ts'
 import { folded, identifier, typeText } from './sql-text.ts'
+import { typedList } from './sql-types.ts'
 import { tableOf } from './tables.ts'
 import type { Table, TableSource } from './tables.ts'
 import type { View } from './view.ts'
@@ -60,7 +62,8 @@ export const storedRecords: View = {
     }
     const all = `(${parts.join(' UNION ALL ')})`
     const shown = source.fields.filter(({ name }) => name !== templateColumn)
-    return { select: `SELECT ${namesOf(shown)} FROM ${all}`, columns: shown, records: all, files }
+    const hidden = hiddenColumns(name => (source.fields.some(field => field.name === name) ? identifier(name) : undefined))
+    return { rows: `(SELECT ${typedList(shown)}, ${hidden} FROM ${all})`, columns: shown, files }
   },
 }
 

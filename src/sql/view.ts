@@ -8,7 +8,6 @@ import type { ValuesConfig } from '../../storage/partition/types.ts'
 import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { Config } from '../config/settings.ts'
-import type { TableUse } from './fields/table-use.ts'
 import type { Job } from './job.ts'
 import type { Table } from './tables.ts'
 
@@ -24,10 +23,6 @@ export interface MaintainedTopic {
   readonly job: Job
   readonly topic: TopicRecord
   readonly table: Table
-  /** What the statement does with the view. */
-  readonly uses: readonly TableUse[]
-  /** The warnings of the answer, to which a view may add. */
-  readonly warnings: string[]
   /** What the answer is known to lack, each with its remedy. An entry refuses the query. */
   readonly lacks: string[]
   /** Like `lacks`, for those that a running backfill or upsert removes. The query waits for that. */
@@ -41,13 +36,27 @@ export interface MaintainedTopic {
   readonly values: ValuesConfig | undefined
 }
 
+/** A way in which the rows of a view may be wrong. */
+export interface ViewFlaw {
+  /** Sentences, of which the last has the remedy. */
+  readonly texts: readonly string[]
+  readonly mayPass?: boolean
+  /** Says whether it affects a column or a member with this name. Absent if whole rows may be wrong. */
+  readonly affects?: ((name: string) => boolean) | undefined
+}
+
 export interface MaintainedRows {
-  readonly select: string
+  /** A SQL relation with `columns`, and with those of `hiddenColumns`. */
+  readonly rows: string
   readonly columns: readonly DeltaField[]
   /** The columns of the topic's table that the rows rightly lack. */
-  readonly dropped?: ReadonlySet<string>
-  /** The same rows as the table of the topic would have them, and the files that they come from. */
-  readonly records: string
+  readonly dropped?: ReadonlySet<string> | undefined
+  readonly flaws?: readonly ViewFlaw[] | undefined
+  /** Whether `value` is NULL in typed rows, whose messages only the topic has. */
+  readonly hasMessagesInTopic?: boolean | undefined
+  /** Whether they come from a current-state table, so that the topic need not be read. */
+  readonly hasTable?: boolean | undefined
+  /** The files that the rows come from. */
   readonly files: readonly TableFile[]
 }
 
@@ -57,18 +66,13 @@ export interface View {
   takesSince(topic: TopicRecord): boolean
   /** Throws SqlError if the topic cannot be seen this way. Returns a warning or null. */
   check?(topic: TopicRecord, config: Config): string | null
-  /** Replaces `narrow` and `select` with rows of the current state, unless it returns null. */
+  /** Replaces `narrow` and `columns` with rows of the current state, unless it returns null. */
   maintained?(maintained: MaintainedTopic): Promise<MaintainedRows | null>
   /** If set, `maintained` also gets a current-state table that is no longer kept up to date. */
   readonly readsStaleTable?: true
-  /** Returns the relation for `select`. `rows` is the quoted name of the view of the table's rows, from `Job.mount`. */
+  /** Returns the rows that the view has of the table. `rows` is the quoted name of the view of the table's rows, from `Job.mount`. */
   narrow?(rows: string, table: Table): string
   /** Whether its columns are those of a topic's own table, with the message in `value` or in typed columns. */
   hasRecords(source: ViewSource): boolean
   columns(source: ViewSource): readonly DeltaField[]
-  /**
-   * Returns the SQL query of the view. `rows` is a relation with the fields of the table and two more columns: the index of each row's file
-   * (`__delta_bayou_file`), and the row's position in that file (`__delta_bayou_row`). May throw SqlError.
-   */
-  select(source: ViewSource, rows: string): string
 }

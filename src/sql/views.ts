@@ -2,7 +2,6 @@
 import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { current } from './current.ts'
-import { identifier } from './sql-text.ts'
 import type { View } from './view.ts'
 
 export const records: View = {
@@ -10,10 +9,6 @@ export const records: View = {
   takesSince: topic => !isAttached(topic),
   hasRecords: ({ topic }) => !isAttached(topic),
   columns: ({ topic, fields }) => fields.filter(({ name }) => isAttached(topic) || name !== templateColumn),
-  select(source, rows) {
-    const names = records.columns(source).map(({ name }) => identifier(name))
-    return `SELECT ${names.join(', ')} FROM ${rows}`
-  },
 }
 
 /** The views by SQL schema, which is the first part of a table name. */

@@ -229,7 +229,7 @@ class Topic:
             for (name, may_move), text in wrong.items():
                 if not may_move:
                     self.differs(history, text)
-                elif any("in another column" in warning for warning in self.select(".".join((*root, name)))[1]):
+                elif any("another version of its schema" in warning or "is not always" in warning for warning in self.select(".".join((*root, name)))[1]):
                     counts["in another column with a warning"] += 1
                 else:
                     self.differs(history, f"{text}, and SQL does not warn")

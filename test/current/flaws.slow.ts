@@ -130,7 +130,7 @@ test('a table is not replaced by a build from a topic whose rows another program
 // An empty table has no file to rewrite, so it keeps its columns. Then the new row lacks them, and not the old one.
 for (const [name, records, warning, inSql] of [
   ['reshaped', 2, /earlier format/, /earlier format/],
-  ['emptied', 1, /the format is bytes/, /NULL in its column/],
+  ['emptied', 1, /the format is bytes/, /^$/],
 ] as const)
   test(`rows of a database that stay when its ${name} topic becomes bytes are warned of`, async () => {
     const id = await cluster.createTopic(name, leader!, 1, kept)
@@ -141,7 +141,9 @@ for (const [name, records, warning, inSql] of [
     await alterTopic(client.raw, { name }, 'bayou.value.format', 'bytes')
     await produceAndUpsert(name, [change('c', 3, 3, { n: 3 })])
     await patiently('the property', async () => warning.test(await propertyOf(name)))
-    assert.match((await sql(`FROM current.${name}`)).warnings.join(), inSql)
+    const { rows, warnings } = await sql(`SELECT n FROM current.${name} ORDER BY n`)
+    assert.match(warnings.join(), inSql)
+    if (warnings.length === 0) assert.deepEqual(rows, [[1], [3]])
   })
 
 test('the fields of a topic that has become bytes have their values before the next upsert', async t => {

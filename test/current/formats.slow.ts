@@ -108,13 +108,13 @@ testFrom('bytes', 'changes that were upserted as bytes and are gone are warned o
   await topic.expectFlawed('n', [[20], [null]], /earlier format \(.*"value"/)
 })
 
-testFrom('auto', 'rows that leave the columns of an emptied topic NULL are warned of, until auto fills them', async topic => {
+testFrom('auto', 'rows that leave the columns of an emptied topic NULL are right in SQL, and a flaw until auto fills them', async topic => {
   await topic.write(1, changes(1, 10))
   await topic.trim(1)
   await topic.setFormat('bytes')
   await topic.expectRight('n', [[10]])
   await topic.write(2, changes(2, 20))
-  await topic.expectFlawed('n', [[10], [null]], /the format is bytes/, /NULL in its column/)
+  await topic.expectFlawed('n', [[10], [20]], /the format is bytes/, /^$/)
   await topic.setFormat('auto')
   await topic.expectRight('n', [[10], [20]])
 })

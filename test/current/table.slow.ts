@@ -160,7 +160,7 @@ test('a NUMERIC without a scale is refused while a row has it rounded', async ()
     record(`${id}`, { schema, payload: { after: { id, share: { scale, value: 'fw==' } }, source: { connector: 'postgresql' }, op: 'u' } })
   await cluster.createTopic('shares', leader!, 1, kept)
   await client.produce('shares', 0, [row(1, 2), row(2, 19)])
-  const rounded = /"after\.share": 1 that the column would round/
+  const rounded = /share of shares has a value that its column would round/
   assert.match((await sql('SELECT sum(after.share) FROM shares')).warnings.join(), rounded)
   await upserted('shares')
   assert.match((await sql('SELECT sum(share) FROM current.shares')).warnings.join(), rounded)

@@ -21,9 +21,9 @@ test('the current rows of a wide table have all columns, with and without a tabl
   assert.deepEqual(await sql('FROM current.wide_view'), { rows, warnings: [] })
 })
 
-test('a wide table that lacks values warns a statement with all its columns', async () => {
+test('a wide table with a malformed message answers a statement with all its columns', async () => {
   await client.produce('wide_view', 0, [{ ...changes[0]!, value: Buffer.from('no JSON') }])
-  assert.match((await sql('FROM wide_view')).warnings.join(), /may lack .* checked only for up to 256 columns/)
+  assert.match((await sql('FROM wide_view')).warnings.join(), /^Some messages of wide_view are no JSON objects/)
 })
 
 test('a current-state table says what the columns of its topic lack', async () => {

@@ -18,7 +18,7 @@ sys.path.append(str(ROOT / "examples"))
 from duckdb_delta import connect
 
 duckdb = functools.cache(connect)
-ROUNDED = re.compile(r'Values of \S+ are in no column, only in value \(("after.amount\w*": \d+ that the column would round(, )?)+\)\..*')
+ROUNDED = re.compile(r'amount\w* of \S+ has a value that its column would round.*')
 
 
 class Found(NamedTuple):

@@ -57,6 +57,18 @@ for (const keepsTable of [false, true])
     assert.equal((await preview(topic, "decode(value) = 'other'")).records, 1)
   })
 
+test('a condition finds a value of another type in a list, and is refused until it searches messages that are no objects', async () => {
+  const api = apiAt(subject.broker.http)
+  const topic = await newTopic(api)
+  const preview = (where: string) => api.call('POST /topics/:topic/erasures/preview', { topic, where })
+  await produce(api, topic, ['{"email":"a","people":[{"id":1},{"id":2}]}', '{"email":"b","people":[{"id":3},{"id":"guest"}]}'])
+  assert.equal((await preview("list_contains([one.id::VARCHAR FOR one IN people], 'guest')")).records, 1)
+  assert.equal((await preview("email = 'a'")).records, 1)
+  await produce(api, topic, ['[{"email":"a"}]', 'mail from "a"'])
+  await refused(preview("email = 'a'"), 422, 'INCOMPLETE', /may be in a message that is no JSON object, as at partition 0, offset 2/)
+  assert.equal((await preview(`email = 'a' OR contains(decode(value, 'replace'), '"a"')`)).records, 3)
+})
+
 test('a condition sees the last value of a repeated field, or the erasure is refused', async () => {
   const api = apiAt(subject.broker.http)
   const preview = (topic: string, where: string) => api.call('POST /topics/:topic/erasures/preview', { topic, where })

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { realEnv } from '../../src/runtime/real-env.ts'
-import { fileColumn, rowColumn } from '../../src/sql/calls.ts'
 import { decodeRows } from '../../src/sql/fields/decoded-rows.ts'
 import { literal } from '../../src/sql/sql-text.ts'
 import { TrialTyping } from '../../storage/flush/trial-typing.ts'
@@ -21,10 +20,7 @@ for (const [name, [messages, expected]] of Object.entries(cases))
   test(`rows are decoded if the first attempt is discarded because ${name}`, async t => {
     const job = await jobInProcess(t)
     const typing = new TrialTyping({ env: realEnv, parquet: new InlineParquet(), layouts: {} })
-    const headers = 'NULL::STRUCT(key VARCHAR, value BLOB)[] AS headers'
-    const selects = messages.map(
-      (one, at) => `SELECT encode(${literal(one)}) AS value, ${headers}, 0 AS ${fileColumn}, ${at} AS ${rowColumn}`,
-    )
+    const selects = messages.map((one, at) => `SELECT ${at}::BIGINT, encode(${literal(one)}), NULL::BLOB`)
     const trial = { topic: 't', config: { format: 'auto', columnsMax: 4 }, table: null }
     const decoded = await decodeRows(job, { from: `(${selects.join(' UNION ALL ')})` }, trial, { typing })
     assert.equal(decoded.rowCount, messages.length)

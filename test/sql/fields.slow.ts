@@ -46,14 +46,14 @@ async function protoId(subject: string, text: string): Promise<number> {
   return (await registry.register(subject, `syntax = "proto3"; ${text}`, { schemaType: 'PROTOBUF' })).id
 }
 
-const advice = /stores bytes, so|came from the JSON|is text, and is compared|JSON functions need|the bytes of numbers|types of events/
+const advice = /stores bytes, so|are no JSON objects|only value shows|the bytes of numbers|types of events/
 
 /** There must be one warning for each pattern, and no other. Unless all are advice, the query is refused by default. */
 async function expect(sql: string, rows: unknown[][] | null, ...patterns: RegExp[]): Promise<void> {
   const answer = await api.call('POST /sql', { sql, allowIncomplete: true })
-  const lack = answer.warnings.find(warning => !advice.test(warning))
-  if (lack === undefined) await api.call('POST /sql', { sql })
-  else await refused(api.call('POST /sql', { sql }), 422, 'INCOMPLETE', new RegExp(RegExp.escape(lack)))
+  const lacks = answer.warnings.filter(warning => !advice.test(warning))
+  if (lacks.length === 0) await api.call('POST /sql', { sql })
+  else await refused(api.call('POST /sql', { sql }), 422, 'INCOMPLETE', new RegExp(RegExp.escape(lacks[0]!)))
   if (rows !== null) assert.deepEqual(answer.rows, rows, sql)
   assert.equal(answer.warnings.length, patterns.length, `${sql}: ${answer.warnings.join('\n')}`)
   for (const pattern of patterns)
@@ -66,18 +66,19 @@ async function expect(sql: string, rows: unknown[][] | null, ...patterns: RegExp
 const long = (name: string, more = {}) => ({ name, type: 'long', ...more })
 const optional = (name: string, type: unknown) => ({ name, type: ['null', type], default: null })
 const first = Buffer.of(0)
+const repeats = (name: string) => new RegExp(`repeats a field: ${RegExp.escape(JSON.stringify(name))} at partition 0`)
 const fromJson = /stores bytes, so .* came from the JSON in value.*bayou.value.format=auto/
 const decoded = /stores bytes, so .* came from decoding each value.*bayou.value.format=auto/
 
 describe('fields of messages', { concurrency: 2 }, () => {
-  test('rows from before the format are counted for the columns that they have values for', async () => {
+  test('rows from before the format get their columns in the query', async () => {
     const id = await idOf('late-value', 'Order', long('amount'), optional('note', 'string'))
     await create('late', 'bytes')
     await flushed('late', withId(id, avro(100, 0)), withId(id, avro(100, 0)), null)
     await setFormat('late', 'schema')
     await send('late', withId(id, avro(100, 1, 'x')))
-    await expect('SELECT sum(amount) FROM late', [[100]], /only in value.*\("amount": 2 rows\).*bayou.value.format=auto/)
-    await expect('FROM late', null, /\("amount": 2 rows\)/)
+    await expect('SELECT sum(amount) FROM late', [[300]])
+    await expect('SELECT count(amount) FROM (FROM late)', [[3]])
     await expect('SELECT count(note) FROM (FROM late)', [[1]])
     await expect('SELECT sum(l.amount) FROM late l WHERE l."offset" > 2 AND timestamp < now() + INTERVAL 1 DAY', [[100]])
     await expect("SELECT count(decode(value, 'replace')) FROM late", [[3]])
@@ -100,12 +101,12 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect('SELECT count(one), count(one_struct) FROM emptied', [[1, 1]])
   })
 
-  test('a star says that a table with auto has no columns yet', async () => {
+  test('a star has the fields of a table with auto that has no columns yet', async () => {
     await create('waiting', 'bytes', { 'bayou.table.retype.bytes.max': '0' })
     await flushed('waiting', '{"amount":1}', '{"amount":2}')
     await expect('FROM waiting', null)
     await setFormat('waiting', 'auto')
-    await expect('FROM waiting', null, /waiting has no columns for the fields of its messages yet.*bayou.value.format=auto/)
+    await expect('SELECT * EXCLUDE (partition, "offset", timestamp, timestampType, key, value, headers) FROM waiting', [[1], [2]], decoded)
     await expect('SELECT count(*) FROM waiting', [[2]])
   })
 
@@ -118,18 +119,13 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect(twice, [[1], [2]], decoded)
   })
 
-  test('a field whose name no column can have is read from the JSON, or else an error names its column', async () => {
+  test('a field whose name no column can have can be named so', async () => {
     await create('typed_sheet', 'auto')
     await send('typed_sheet', '{"Order ID":1}')
     await expect('SELECT "order id", Order_ID FROM typed_sheet', [[1, 1]])
     await create('sheet', 'json')
     await send('sheet', '{"Order ID":1}')
-    await refused(
-      api.call('POST /sql', { sql: 'SELECT "order id" FROM sheet' }),
-      400,
-      'INVALID_SQL',
-      /"Order ID" of sheet is in "Order_ID"/,
-    )
+    await expect('SELECT "order id" FROM sheet', [[1]])
   })
 
   test('a NULL in a message that is stored as bytes causes no warning', async () => {
@@ -151,11 +147,10 @@ describe('fields of messages', { concurrency: 2 }, () => {
       String.raw`{"_a__b":1,"_\u0061__b":2}`,
       '{"c_d":1,"c_d":2}',
     )
-    for (const name of ['_a__b', 'c_d'])
-      await expect(`SELECT min(decode(value) ->> '${name}') AS a FROM spelled`, [['1']], new RegExp(`repeat "${name}"\\.`))
-    await expect("SELECT max(from_json(decode(value), {a: 'INT'}::JSON).a) FROM spelled", [[1]], /repeat "a"\./)
-    await expect("SELECT unnest(from_json(decode(value), {a: 'INT'}::JSON)) FROM spelled LIMIT 1", [[1]], /repeat "a"\./)
-    const paths = { "E'it\\'s'": /repeat "it's"\./, "'/x~1y'": /repeat "x\/y"\./, "'@'": /repeat "@"\./ }
+    for (const name of ['_a__b', 'c_d']) await expect(`SELECT min(decode(value) ->> '${name}') AS a FROM spelled`, [['1']], repeats(name))
+    await expect("SELECT max(from_json(decode(value), {a: 'INT'}::JSON).a) FROM spelled", [[1]], repeats('a'))
+    await expect("SELECT unnest(from_json(decode(value), {a: 'INT'}::JSON)) FROM spelled LIMIT 1", [[1]], repeats('a'))
+    const paths = { "E'it\\'s'": repeats("it's"), "'/x~1y'": repeats('x/y'), "'@'": repeats('@') }
     for (const [path, warning] of Object.entries(paths))
       await expect(`SELECT max(decode(value) ->> ${path}) FROM spelled`, [['1']], warning)
   })
@@ -163,7 +158,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
   test('a key or value counts as bytes by its type, wherever it comes from', async () => {
     await create('namesakes', 'bytes')
     await flushed('namesakes', '{"a":{"b":1}}')
-    const [each, asJson, asText] = ['json_each(decode(t.value)) AS e', /JSON functions need decode/, /A cast of "value"/]
+    const [each, asJson, asText] = ['json_each(decode(t.value)) AS e', /JSON functions take the bytes/, /A cast of value/]
     const cases = {
       [`SELECT t.key::VARCHAR, e.value::VARCHAR, e.value ->> 'b', 1e999 FROM namesakes t, ${each}`]: [],
       [`WITH m AS (SELECT e.* FROM namesakes t, ${each}) SELECT value::VARCHAR, key::TEXT FROM m`]: [],
@@ -175,7 +170,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
       'SELECT value::VARCHAR FROM (SELECT payload AS value FROM (SELECT value AS payload FROM namesakes))': [asText],
       'SELECT value::VARCHAR FROM (SELECT key, value FROM namesakes) AS t(key, value)': [asText],
       'SELECT (SELECT max(t.value::VARCHAR) FROM range(1)) FROM namesakes t': [asText],
-      [`SELECT value::VARCHAR, value ->> 'a' FROM (SELECT t.* FROM namesakes t, ${each})`]: [asText, asJson],
+      [`SELECT value::VARCHAR, value ->> 'a' FROM (SELECT t.* FROM namesakes t, ${each})`]: [asJson],
       'SELECT (SELECT max(value::VARCHAR) FROM json_tree(decode(t.value))) FROM namesakes t': [],
       [`SELECT 1 FROM namesakes t JOIN ${each} ON e.value::VARCHAR = (e.value ->> 'a')`]: [],
       'SELECT u.value::VARCHAR, decode(t.value) FROM namesakes t, unnest([1]) AS u(value)': [],
@@ -184,10 +179,10 @@ describe('fields of messages', { concurrency: 2 }, () => {
       "SELECT 'x' UNION ALL SELECT value::VARCHAR FROM namesakes": [asText],
       'SELECT value::VARCHAR FROM (SELECT list(value) AS value FROM namesakes)': [asText],
       "SELECT value ->> '$[0].a' FROM (SELECT list(value) AS value FROM namesakes)": [asJson],
-      "SELECT t.key AS value FROM (SELECT key FROM namesakes) t WHERE (value ->> 'a') = '1'": [asJson],
+      "SELECT t.bytes AS value FROM (SELECT value AS bytes FROM namesakes) t WHERE (value ->> 'a') = '1'": [asJson],
       "SELECT value::VARCHAR FROM (SELECT {'v': value} AS value FROM namesakes)": [asText],
       "SELECT value ->> '$.1.a' FROM (SELECT map([1], [value]) AS value FROM namesakes)": [asJson],
-      [`SELECT t.key "value" FROM (SELECT key FROM namesakes) t WHERE (value ->> 'a') = '1'`]: [asJson],
+      [`SELECT t.key "value" FROM (SELECT key FROM namesakes) t WHERE (value ->> 'a') = '1'`]: [],
       [`SELECT t.key::VARCHAR, e.value ->> 'b', 'as value' FROM namesakes t, ${each}`]: [],
       'SELECT json_array(value) FROM namesakes': [asJson],
       'SELECT e.key FROM namesakes t, json_each(t.value) AS e': [asJson],
@@ -212,14 +207,10 @@ describe('fields of messages', { concurrency: 2 }, () => {
       await expect(`SELECT sum(a), sum(o.n), sum(b) FROM ${topic}`, [[12, 2, 10]], ...usual)
       await expect(`SELECT count(*) FROM ${topic} WHERE a = 2`, [[1]], ...usual)
     }
-    await expect(
-      "SELECT count(*) FROM twice_bytes WHERE (decode(value) ->> 'a') = '2'",
-      [[0]],
-      /repeat "a"\. JSON functions take the first/,
-    )
+    await expect("SELECT count(*) FROM twice_bytes WHERE (decode(value) ->> 'a') = '2'", [[0]], repeats('a'))
     await expect("SELECT count(*) FROM twice_bytes WHERE (decode(value) ->> 'b') = '5'", [[2]])
-    const [path, repeatsN] = ["decode(value) ->> '$.o.n'", /repeat "n"\./]
-    await expect(`SELECT min(${path}) FROM twice_bytes WHERE key IN ('0', 'a')`, [['1']], repeatsN)
+    const [path, repeatsN] = ["decode(value) ->> '$.o.n'", repeats('n')]
+    await expect(`SELECT min(${path}) FROM twice_bytes WHERE key IN ('0', 'c')`, [['1']], repeatsN)
     await expect(`SELECT min(${path}), sum(b) FROM twice_bytes`, [['1', 10]], fromJson, repeatsN)
     await expect(
       `SELECT min(${path}), '$${Array.from({ length: 300 }, (_, at) => `.name${at}`).join('')}' = '' FROM twice_bytes`,
@@ -230,7 +221,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect(`SELECT min(${path}) FROM twice_json`, [['1']], repeatsN)
     await flushed('twice_bytes', '{"o":{"n":3},"n":4,"user-id":1,"user-id":2}')
     await expect(`SELECT min(${path}) FROM twice_bytes WHERE "offset" > 0`, [['3']])
-    await expect("SELECT min(decode(value) ->> '/user-id') FROM twice_bytes", [['1']], /repeat "user-id"\./)
+    await expect("SELECT min(decode(value) ->> '/user-id') FROM twice_bytes", [['1']], repeats('user-id'))
   })
 
   test('a cast of a key to text causes a warning if it escapes bytes', async () => {
@@ -248,7 +239,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await flushed('pages', JSON.stringify({ id: 2, body: nested(9, { n: 2 }) }).replace('"id":2', '"id":2,"other":NaN'))
     await expect('SELECT count(body) FROM pages', [[2]])
     await flushed('pages', JSON.stringify({ id: 3, body: nested(9, { n: 'x' }) }))
-    await expect('SELECT count(body) FROM pages', [[3]], /children\.n": 1 of another type/)
+    await expect('SELECT count(body) FROM pages', [[3]], /body of pages has a value of another type/)
   })
 
   test('values that cannot be read or do not fit are counted, and tombstones are not', async () => {
@@ -256,13 +247,9 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await create('bad', 'schema')
     await flushed('bad', withId(id, avro(1, 5)), null, withId(id, avro(2, 2n ** 63n - 1n)))
     await expect('SELECT sum(n) FROM bad', [[3]])
-    await expect('SELECT count(until) FROM bad', [[1]], /\("until": 1 that the column would round\)/)
+    await expect('SELECT count(until) FROM bad', [[1]], /until of bad has a value that its column would round, as at partition 0, offset 2/)
     await send('bad', withId(99_999, avro(1)), withId(id), 'text')
-    await expect(
-      'SELECT sum(n) FROM bad',
-      [[3]],
-      /^3 rows of bad cannot be read, with NULL in "n" \(1 of another format; 1 with an unknown schema; 1 malformed\)/,
-    )
+    await expect('SELECT sum(n) FROM bad', [[3]], /^A message of bad cannot be read, because it has another format, its schema is unknown/)
   })
 
   test('JSON values without a place in their column are counted, also in structs and lists', async () => {
@@ -270,7 +257,12 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await flushed('misfits', '{"n":1,"user":{"id":1,"name":"a"},"items":[{"price":1}]}')
     await send('misfits', '{"user":{"id":"x","name":"b"},"items":[{"price":2},{"price":"free"}]}', '{"n":2}')
     await expect('SELECT sum(n), count(user.name) FROM misfits', [[3, 2]])
-    await expect('SELECT sum(user.id), sum(items[2].price) FROM misfits', [[1, null]], /"user.id": 1 of another type, "items.price": 1 of/)
+    await expect(
+      'SELECT sum(user.id), sum(items[2].price) FROM misfits',
+      [[1, null]],
+      /user.id of misfits has a value of another type/,
+      /items of misfits has a value of another type/,
+    )
   })
 
   test('a field that went on in a second column', async () => {
@@ -282,7 +274,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await create('wider', 'schema')
     await flushed('wider', withId(await idOf('wider-value', 'R', reading('float')), avro(1, single, 0)))
     await send('wider', withId(await idOf('wider-value', 'R', reading('double')), avro(1, double, 0)))
-    await expect('SELECT sum("all"[1].watts) FROM wider', [[1.5]], /\("all"."watts": 1 row in "all"."watts_double"\).*=auto/)
+    await expect('SELECT sum("all"[1].watts) FROM wider', [[101.5]])
 
     await create('cased', 'json')
     await flushed('cased', '{"t":1,"T":2,"Amount":3}', '{"t":1,"T":2,"amount":4}')
@@ -305,12 +297,12 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect(
       "SELECT sum(amount), max(seen) FROM evolved WHERE currency = 'EUR'",
       [[5, 1000]],
-      /reads its default \("currency": 2 rows\)/,
-      /"seen" of evolved has numbers in several units \(.*time.Timestamp: 2 rows/,
-      /"amount": 2 rows in "amt"/,
+      /"currency" of evolved is NULL in rows that are older than the field/,
+      /"seen" of evolved has numbers in several units \(.*time.Timestamp/,
+      /"amount" of evolved is in "amt"/,
     )
-    await expect('SELECT sum(amt), count(note) FROM evolved', [[20, 0]], /"amt": 1 row in "amount"/)
-    await expect('SELECT sum(amount), min(currency) FROM bare', [[5, 'EUR']], /"currency": 1 row/, /"amount": 1 row in "amt"/)
+    await expect('SELECT sum(amt), count(note) FROM evolved', [[20, 0]], /"amt" of evolved is in "amount"/)
+    await expect('SELECT sum(amount), min(currency) FROM bare', [[5, 'EUR']], /"currency" of bare is NULL/, /"amount" of bare is in "amt"/)
   })
 
   test('numbers of Protobuf fields and symbols with new names, and new fields without presence', async () => {
@@ -322,11 +314,11 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await create('proto', 'schema')
     await send('proto', withId(older, first, protobuf([1, 10], [2, 1])), withId(newer, first, protobuf([1, 5], [2, 1])))
     await expect(
-      "SELECT sum(amount), count(o) FROM proto WHERE NOT gift AND s = 'ACTIVE'",
-      [[5, 0]],
-      /default \("gift": 1 row\)/,
-      /"s" ON, now ACTIVE: 1 row/,
-      /"amount": 1 row in "amt"/,
+      "SELECT sum(amount), count(o), count(*) FILTER (NOT gift AND s = 'ACTIVE') FROM proto",
+      [[5, 0, 1]],
+      /"gift" of proto is NULL in rows that are older/,
+      /"s" of proto has the old name of a symbol \(ON, now ACTIVE\)/,
+      /"amount" of proto is in "amt"/,
     )
   })
 
@@ -334,7 +326,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
     const price = { name: 'price', type: { type: 'bytes', logicalType: 'decimal', precision: 64, scale: 2 } }
     await create('events', 'schema')
     for (const name of ['Paid', 'Refunded']) await send('events', withId(await idOf(`events-${name}`, name, price), avro(1, Buffer.of(5))))
-    await expect('SELECT min(price) FROM events', null, /"price" of events has the bytes of numbers/, /\(Paid: 1 row, Refunded: 1 row\)/)
+    await expect('SELECT min(price) FROM events', null, /"price" of events has the bytes of numbers/, /\(Paid, Refunded\)/)
   })
 
   test('the columns of the current state of a database are checked in its envelopes', async () => {
@@ -342,7 +334,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await create('changes', 'json', { 'cleanup.policy': 'compact' })
     await flushed('changes', `{"before":null,"after":{"n":1},${source},"op":"c"}`)
     await send('changes', null, `{"before":null,"after":{"n":"many"},${source},"op":"c"}`)
-    await expect('SELECT count(*), sum(n) FROM current.changes', [[1, null]], /"after.n": 1 of another type/)
+    await expect('SELECT count(*), sum(n) FROM current.changes', [[1, null]], /n of changes has a value of another type/)
   })
 
   test('Avro and Protobuf on a topic of bytes have the columns that auto gives', async () => {
@@ -358,7 +350,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
       [[0]],
       /The field "timestamp" of the messages is "value_timestamp"/,
     )
-    await refused(api.call('POST /sql', { sql: 'SELECT amont FROM blob' }), 400, 'INVALID_SQL', /with the fields .*"amount".*=auto/s)
+    await refused(api.call('POST /sql', { sql: 'SELECT amont FROM blob' }), 400, 'INVALID_SQL', /have the fields .*"amount"/s)
   })
 
   test('with auto, a query warns while older rows wait, and then has the whole answer without a word', async () => {
@@ -373,18 +365,27 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await setFormat('typed', 'auto')
     await send('typed', withId(newer, avro(5, 'EUR')))
     const sql = "SELECT sum(amount) FROM typed WHERE currency = 'EUR'"
-    await expect(sql, [[5]], /default \("currency": 1 row\)/, /"amount": 1 row in "amt"/, /only in value.*"amount": 1 row/)
+    await expect(
+      sql,
+      [[105]],
+      /"currency" of typed is NULL in rows that are older/,
+      /"amount" of typed is in "amt"/,
+      /"amount" of typed may be missing in rows with the columns of an earlier format/,
+      /"currency" of typed may be missing/,
+    )
     await api.call('PATCH /topics/:topic/configs', { topic: 'typed', configs: { 'bayou.table.retype.bytes.max': null } })
     await eventually('the job', async () => (await api.call('GET /topics/:topic/table', { topic: 'typed' })).typing?.files === 0, 120_000)
     await expect(sql, [[115]])
     await expect('FROM typed', null)
   })
 
-  test('a column whose change of type has stopped says so', async () => {
+  test('a column whose change of type has stopped has the values of both types', async () => {
     await create('stopped', 'auto', { 'bayou.table.retype.bytes.max': '0' })
     await flushed('stopped', withId(await idOf('stopped-value', 'Reading', long('watts')), avro(1)))
-    await idOf('stopped-value', 'Reading', { name: 'watts', type: 'double' })
-    await expect('SELECT sum(watts) FROM stopped', [[1]], /"watts" of stopped needs another type.*bayou.table.retype.bytes.max/)
+    const wider = await idOf('stopped-value', 'Reading', { name: 'watts', type: 'double' })
+    await expect('SELECT sum(watts) FROM stopped', [[1]])
+    await send('stopped', withId(wider, Buffer.from(Float64Array.of(1.5).buffer)))
+    await expect('SELECT sum(watts) FROM stopped', [[2.5]])
   })
 
   test('a column of the record says that it hides a field', async () => {
@@ -449,37 +450,23 @@ describe('fields of messages', { concurrency: 2 }, () => {
       '\uFEFF{"r":{"status":500,"h":{"accept":"b"}},"id":-1,"__proto__":{"x":1}}',
     )
     await expect(
-      `SELECT sum(r.status), max(id), max(l[1]['*']), any_value(huge), sum(__proto__.x) FROM odd`,
-      [[700, id, '9007199254740993.00', huge, 1]],
-      fromJson,
+      `SELECT sum(r.status), max(id), max(l[1]['*']), sum(__proto__.x) FROM odd`,
+      [[700, id, '9007199254740993.000000000000000000', 1]],
+      /stores bytes/,
     )
-    await expect(
-      'SELECT r.h.accept FROM odd',
-      [[null], ['b']],
-      fromJson,
-      /"r"."h"."accept" is NULL in 1 row of odd with the field "r"."h"."Accept"/,
-    )
-    await expect('SELECT r.h FROM odd', [['{"Accept":"a"}'], ['{"accept":"b"}']], fromJson)
+    await expect('SELECT any_value(huge) FROM odd', [[huge]], decoded)
+    await expect('SELECT r.h.accept FROM odd', [['a'], ['b']], decoded)
+    await expect('SELECT r.h FROM odd', [[{ Accept: 'a' }], [{ Accept: 'b' }]], decoded)
   })
 
-  test('numbers that are compared as text', async () => {
-    const messages = ['{"n":9,"s":"9","zip":"10115","w":"b"}', '{"n":10,"s":"10","zip":"80331","w":"a"}', '{"n":"none"}']
+  test('a text is sorted as text, unless the statement takes it for a number', async () => {
     for (const format of ['bytes', 'json']) {
-      const topic = `texts_${format}`
-      const added = format === 'bytes' ? [fromJson] : []
+      const [topic, added] = [`texts_${format}`, format === 'bytes' ? [fromJson] : []]
       await create(topic, format)
-      await send(topic, ...messages)
-      await expect(
-        `SELECT n AS m, max(s) FROM ${topic} GROUP BY n ORDER BY m`,
-        null,
-        ...added,
-        /^"s" of \w+ is text/,
-        /^"n" of \w+ is text/,
-      )
-      await expect(`SELECT max(zip), max(w), max(s::INTEGER) FROM ${topic} WHERE s <> '1'`, [['80331', 'b', 10]], ...added)
+      await send(topic, '{"s":"9","zip":"01067","w":"b"}', '{"s":"10","zip":"80331","w":"a"}')
+      await expect(`SELECT min(zip), max(w), max(s::INTEGER) FROM ${topic} WHERE s <> '1'`, [['01067', 'b', 10]], ...added)
+      await expect(`SELECT max(s), sum(s) FROM ${topic} WHERE s > 1 AND zip <> 10115`, [[10, 19]], ...added)
     }
-    const sql = "SELECT count(*) FROM (SELECT decode(value) ->> 'zip' AS zip FROM texts_bytes) WHERE zip > '9'"
-    await expect(sql, [[0]], /^decode\("value"\) ->> 'zip' of texts_bytes is text/)
   })
 })
 
@@ -487,27 +474,18 @@ test('a field beyond the limit of columns is read from the JSON', async () => {
   await create('crowded', 'auto', { 'bayou.value.columns.max': '3', 'cleanup.policy': 'compact' })
   await flushed('crowded', '{"id":1,"user":{"id":2},"big":{"a":3,"b":4,"c":5}}')
   await send('crowded', '{"id":1,"user":{"id":2,"e mail":6},"late":7}', '{"user":{"e mail":1}}')
-  const ofLimit = /has reached bayou\.value\.columns\.max/
   for (const table of ['crowded', 'current.crowded']) {
-    await expect(`SELECT max(late) FROM ${table}`, [[7]], ofLimit)
-    await expect(`SELECT sum(user."e mail"), max(user.id) FROM ${table}`, [[7, 2]], ofLimit)
+    await expect(`SELECT max(late) FROM ${table}`, [[7]])
+    await expect(`SELECT sum(user."e mail"), max(user.id) FROM ${table}`, [[7, 2]])
   }
-  await expect('SELECT max(big.b) FROM crowded', [[4]], ofLimit)
+  await expect('SELECT max(big.b) FROM crowded', [[4]])
 })
 
-test('with the format json, a nested field beyond that limit is told of it, with an expression that reads it', async () => {
+test('with the format json, a nested field beyond that limit is read too', async () => {
   await create('packed', 'json', { 'bayou.value.columns.max': '3' })
   await flushed('packed', '{"id":1,"user":{"id":2},"big":{"a":3,"b":4,"c":5}}')
   await send('packed', '{"id":1,"user":{"id":2,"e mail":6},"late":7}')
-  for (const [name, value] of Object.entries({ 'user."e mail"': '6', 'big.b': '4' })) {
-    const { hint } = await api.call('POST /sql', { sql: `SELECT id, ${name} FROM packed` }).then(
-      () => assert.fail(`${name} has a column`),
-      (error: { hint: string }) => error,
-    )
-    assert.match(hint, /bayou\.value\.columns\.max \(3/)
-    const [expression] = /json_extract_string\(.*'\)/.exec(hint)!
-    assert.deepEqual((await api.call('POST /sql', { sql: `SELECT max(${expression}) FROM packed` })).rows, [[value]])
-  }
+  await expect('SELECT max(user."e mail"), max(big.b) FROM packed', [[6, 4]])
 })
 
 test('a field that was always null or empty can be named, although it has no column', async () => {
@@ -528,14 +506,20 @@ test('a field that was always null or empty can be named, although it has no col
   }
 })
 
-test('the check of rows in `value` has an answer if their columns need a second attempt', async () => {
+test('rows in `value` are decoded if their columns need a second attempt', async () => {
   await create('retried', 'auto', { 'bayou.value.columns.max': '4', 'bayou.table.retype.bytes.max': '0' })
   await flushed('retried', '{"id":1}')
   await setFormat('retried', 'bytes')
   await flushed('retried', '{"id":2,"big":{"a":1,"b":2,"c":3,"d":4}}')
   await setFormat('retried', 'auto')
   const sql = 'WITH t AS (SELECT *, row_number() OVER (ORDER BY "offset") AS n FROM retried) SELECT * FROM t'
-  const { rows, warnings } = await api.call('POST /sql', { sql, allowIncomplete: true })
-  assert.equal(rows.length, 2)
-  assert.match(warnings.join('\n'), /only in value, and NULL in its column \("id": 1 row, "big": 1 row\)/)
+  const { columns, rows } = await api.call('POST /sql', { sql })
+  const [id, big] = ['id', 'big'].map(wanted => columns.findIndex(({ name }) => name === wanted))
+  assert.deepEqual(
+    rows.map(row => [row[id], row[big]]).sort(([a], [b]) => a - b),
+    [
+      [1, null],
+      [2, { a: 1, b: 2, c: 3, d: 4 }],
+    ],
+  )
 })

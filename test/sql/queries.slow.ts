@@ -96,17 +96,50 @@ describe('queries', { concurrency: 2 }, () => {
     assert.partialDeepStrictEqual(columns, [{ name: 'user.id', type: 'BIGINT' }])
   })
 
-  test('fields of JSON in a topic of bytes can be named, and those that typed columns lack are reported', async () => {
+  test('SHOW TABLES and information_schema have what the user may describe', async () => {
+    await topicWith('listed', ['{"n":1}', '{"n":2}', '{"n":"none"}'])
+    await topicWith('unlisted', ['{"secret":1}'])
+    await rowsOf(api, 'FROM listed, unlisted')
+    await allow('DESCRIBE', 'listed')
+    const isListed = async (caller: typeof api) =>
+      (await rowsOf(caller, 'SHOW TABLES')).flat().filter(name => String(name).endsWith('listed'))
+    assert.deepEqual([await isListed(api), await isListed(alice)], [['listed', 'unlisted'], ['listed']])
+    const columns = `SELECT table_name, column_name, data_type FROM information_schema.tables JOIN INFORMATION_SCHEMA.columns c USING (table_name)
+      WHERE table_name LIKE '%listed' AND c.ordinal_position > 7`
+    assert.deepEqual(await rowsOf(alice, columns), [['listed', 'n', 'BIGINT']])
+  })
+
+  test('parameters are values, and rows can be objects, also in an export', async () => {
+    await topicWith('bound', ['{"id":1,"name":"it\'s"}', '{"id":2,"name":"b"}'])
+    const byName = { sql: 'SELECT id FROM bound WHERE name = $name AND timestamp > $from', rowFormat: 'objects' } as const
+    const ask = async (name: string) => (await api.call('POST /sql', { ...byName, params: { name, from: '2020-01-01' } })).rows
+    assert.deepEqual([await ask("it's"), await ask("' OR true --")], [[{ id: 1 }], []])
+    const events = api.stream('POST /sql/export', {
+      sql: 'SELECT name FROM bound WHERE id IN ? LIMIT ?',
+      params: [[2, 3], 5],
+      rowFormat: 'objects',
+    })
+    assert.deepEqual(
+      (await Array.fromAsync(events)).flatMap(({ rows }) => rows),
+      [{ name: 'b' }],
+    )
+    await refused(
+      api.call('POST /sql', { sql: 'SELECT id, id FROM bound', rowFormat: 'objects' }),
+      400,
+      'INVALID_SQL',
+      /two columns named id/,
+    )
+    await refused(api.call('POST /sql', { sql: 'SELECT $a' }), 400, 'INVALID_SQL', /parameter/i)
+  })
+
+  test('fields of JSON in a topic of bytes can be named, also after the topic has got columns', async () => {
     const topic = 'plain'
     const values = ['{"country":"fr","amount":3.5,"user":{"id":1}}', '{"amount":1,"country":"fr","a/b":18446744073709551615}', 'text']
     await topicWith(topic, [...values, '{"country":"de","amount":2,"user":{"id":2,"tags":["x"]}}'], { 'bayou.value.format': 'bytes' })
     const sql = 'SELECT country, sum(amount) FROM plain GROUP BY 1 ORDER BY 1'
     const parsed = await api.call('POST /sql', { sql })
     assert.deepEqual(parsed.rows.flat(), ['de', 2, 'fr', 4.5, null, null])
-    assert.match(
-      parsed.warnings.join(),
-      /^plain stores bytes, so "amount", "country" came from the JSON in value \(values that are no JSON: 1\)/,
-    )
+    assert.match(parsed.warnings.join(), /^plain stores bytes, so "amount", "country" came from the JSON in value/)
     const nested = 'SELECT min(p.USER.id - 5), max("a/b"), max(p.user.tags[1]) FROM plain p'
     assert.deepEqual(await rowsOf(api, nested), [[-4, '18446744073709551615', 'x']])
     const correlated = "FROM (VALUES ('fr'), ('it')) AS asked(country) WHERE country IN (SELECT country FROM plain)"
@@ -116,12 +149,11 @@ describe('queries', { concurrency: 2 }, () => {
     await api.call('PATCH /topics/:topic/configs', { topic, configs: json })
     await cluster.sync()
     await api.call('POST /topics/:topic/records', { topic, records: [{ value: '{"country":"it","amount":7,"new":1}' }] })
-    const mixed = await api.call('POST /sql', { sql: 'SELECT sum(amount), sum("new") FROM plain', allowIncomplete: true })
-    assert.deepEqual(mixed.rows, [[7, 1]])
-    assert.match(
-      mixed.warnings.join(),
-      /^Rows of plain .*only in value, and NULL in its column \("amount": 2 rows\).*"amount": 1 that the column.*1 row of plain cannot be read/,
-    )
+    assert.deepEqual(await rowsOf(api, 'SELECT sum("new"), count(country) FROM plain'), [[1, 4]])
+    await assert.rejects(rowsOf(api, 'SELECT sum(amount) FROM plain'), {
+      code: 'INCOMPLETE',
+      message: /^amount of plain has a value that its column would round/,
+    })
   })
 
   test('a result that is sent in pieces is whole', async () => {
@@ -163,7 +195,7 @@ describe('queries', { concurrency: 2 }, () => {
       await api.call('POST /topics/:topic/records', { topic: 'avro', records: [{ value: { base64: bytes.toString('base64') } }] })
     }
     const sql = 'SELECT n, tags FROM avro ORDER BY n'
-    await assert.rejects(rowsOf(api, sql), { code: 'INCOMPLETE', message: /reads its default \("tags": 1 row\)/ })
+    await assert.rejects(rowsOf(api, sql), { code: 'INCOMPLETE', message: /"tags" of avro is NULL in rows that are older than the field/ })
     assert.deepEqual((await api.call('POST /sql', { sql, allowIncomplete: true })).rows, [
       [1, null],
       [2, { a: 7 }],

@@ -4,11 +4,10 @@ import { test } from 'node:test'
 import { fc } from '../support/fast-check.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
-import { fileColumn, messageColumn, repeatedNames, rowColumn } from '../../src/sql/calls.ts'
+import { fileColumn, messageColumn, repeatedName, rowColumn } from '../../src/sql/calls.ts'
 import { withLastValues as lastValuesIn } from '../../src/sql/child/last-values.ts'
-import { hashesOf, mayRepeat } from '../../src/sql/child/may-repeat.ts'
+import { mayRepeat } from '../../src/sql/child/may-repeat.ts'
 import { valuesConfigOf } from '../../src/sql/derive/source-schemas.ts'
-import { addWithoutColumn } from '../../src/sql/fields/added-fields.ts'
 import { withLastValues } from '../../src/sql/fields/repeated-fields.ts'
 import { identifier, literal, typeText } from '../../src/sql/sql-text.ts'
 import { fieldsOf } from '../../src/sql/tables.ts'
@@ -17,15 +16,13 @@ import { TrialTyping } from '../../storage/flush/trial-typing.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
 import { jobInProcess } from './in-process.ts'
 
-const repeats = (text: string, only?: string[]) => mayRepeat(Buffer.from(text), 0, Buffer.byteLength(text), only && hashesOf(only))
+const repeats = (text: string) => mayRepeat(Buffer.from(text), 0, Buffer.byteLength(text))
 
 test('the quick search tells objects of any width apart', () => {
   for (const width of [1, 127, 128, 129, 511, 512, 513, 5000]) {
     const members = Array.from({ length: width }, (_, at) => `"metric_${at}":{"id":1}`).join()
     assert.deepEqual([repeats(`[{${members}},{${members}}]`), repeats(`{${members},"metric_0":1}`)], [false, true], `${width}`)
   }
-  const text = '{"a":1,"a":2,"Req":{"ids":[{"n":1,"n":2}]},"b":{"a":1}}'
-  assert.deepEqual([repeats(text, ['A']), repeats(text, ['req']), repeats(text, ['b', 'n'])], [true, true, false])
 })
 
 test('a repeated name keeps its first place, and all else its spelling', () => {
@@ -54,33 +51,19 @@ test('the search finds each name that an object repeats, however it is spelled, 
   const deep = { text: `\ufeff{"id":${'{"z":'.repeat(30)}1${'}'.repeat(30)},"id":2}`, repeated: ['id'] }
   const namesIn = async (documents: { text: string }[]) => {
     const values = `unnest([${documents.map(({ text }) => literal(text)).join()}]) AS t(text)`
+    const searches = names.map(name => `max(${repeatedName}(encode(text), ${literal(JSON.stringify([name]))}))`)
     return new Set(
-      (await job.select(`SELECT unnest(string_split(${repeatedNames}(encode(text)), chr(0))) FROM ${values}`, 1000)).rows.flat(),
+      (await job.select(`SELECT ${searches.join()} FROM ${values}`, 1)).rows[0]
+        .filter(name => name !== null)
+        .map(name => name.toLowerCase()),
     )
   }
   for (const documents of [[deep], ...(await fc.sample(fc.array(objectOf(5), { minLength: 1, maxLength: 5 }), { numRuns: 80 }))])
-    assert.deepEqual(await namesIn(documents), new Set(documents.flatMap(({ repeated }) => repeated)), JSON.stringify(documents))
-})
-
-test('the names of a statement are known only if it takes texts at plain paths', async t => {
-  const job = await jobInProcess(t)
-  const cases = {
-    "(decode(value) ->> 'id')::INT AS other, json_valid(decode(value))": ['id'],
-    "decode(value)::JSON -> 'a' ->> '$.b.c', json_extract_string(decode(value), '/d/e-f')": ['a', 'b', 'c', 'd', 'e-f'],
-    "decode(value) -> 'a' -> 'b' ->> 'c', (decode(value) -> 'd') ->> 'e'": ['a', 'b', 'c', 'd', 'e'],
-    "(decode(value) -> 'a').b": null,
-    "((decode(value) ->> 'a')::JSON).b": null,
-    "(decode(value) ->> 'a')::STRUCT(b INT)[]": null,
-    "(decode(value) ->> 'a')::MAP(TEXT, INT)": null,
-    "decode(value) ->> 'a', from_json(decode(value), '{}')": null,
-    "decode(value) ->> 'a', (FROM json_each(decode(value)))": null,
-    'decode(value) ->> decode(key)': null,
-    "decode(value) ->> ['a', 'b']": null,
-    "decode(value) ->> '$.*'": null,
-    "decode(value) ->> 'é'": null,
-  }
-  for (const [items, names] of Object.entries(cases))
-    assert.deepEqual((await job.inspect(`SELECT ${items} FROM t`)).jsonNames?.toSorted() ?? null, names, items)
+    assert.deepEqual(
+      await namesIn(documents),
+      new Set(documents.flatMap(({ repeated }) => repeated.map(name => name.toLowerCase()))),
+      JSON.stringify(documents),
+    )
 })
 
 test('only what a message repeats is taken from it, and what another program has written stays', async t => {
@@ -127,16 +110,8 @@ test('only what a message repeats is taken from it, and what another program has
   })
   await job.execute(`CREATE TABLE stored AS ${selects.join(' UNION ALL ')}`)
   const table = { fields, state: { metadata }, files: [{ marks: '', records: cases.length, objectBytes: 1000 }] }
-  const view = { topic: 't', name: 't', table, rows: 'stored', filter: 'true', auto, selectFrom: (rows: string) => `FROM ${rows}` }
-  const messages = { records: 'stored' }
-  const mended = await withLastValues(
-    job,
-    { ...view, columns: fields, messages, uses: [{ paths: [['note']], stars: [], rowNames: [] }] },
-    { typing },
-  )
-  assert.deepEqual(mended.lacks, [])
-  // This defines the view again.
-  assert.deepEqual((await addWithoutColumn(job, { ...mended.view, filter: '"offset" = 0' }, ['note'])).columns, ['note'])
-  const { rows } = await job.select(`SELECT ${Object.keys(stored).join()} FROM t ORDER BY "offset"`, 100)
+  const view = { topic: 't', table, records: 'stored', columns: fields, roots: [[]], auto }
+  const mended = await withLastValues(job, view, { typing })
+  const { rows } = await job.select(`SELECT ${Object.keys(stored).join()} FROM ${mended} ORDER BY "offset"`, 100)
   for (const [at, [message, changes]] of cases.entries()) assert.deepEqual(rows[at], Object.values({ ...stored, ...changes }), message)
 })

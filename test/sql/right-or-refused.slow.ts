@@ -150,13 +150,13 @@ test('an object that is a text in other rows has the members that only other row
   await expect('SELECT box, box.w FROM crates WHERE "offset" = 2', [{ v: 9, w: null }, null])
 })
 
-test('another spelling is no gap in rows that the filter leaves out', async () => {
+test('the spellings of a field without a column are one field', async () => {
   const messages = ['{"n":1,"code":"a","Name":"x"}', '{"n":1,"name":"y"}']
   await create('labels', messages, { 'bayou.value.format': 'bytes' })
   await create('badges', messages, { 'bayou.value.columns.max': '1' })
   for (const topic of ['labels', 'badges']) {
     await expect(`SELECT code, name FROM ${topic} WHERE "offset" = 1`, [null, 'y'])
-    await assert.rejects(rowsOf(api, `SELECT user, name FROM ${topic} WHERE "offset" < 2`), { code: 'INCOMPLETE' })
+    await expect(`SELECT name FROM ${topic} ORDER BY "offset"`, ['x'], ['y'])
   }
 })
 
@@ -212,51 +212,55 @@ test('a field of several types is seen whole, or the refusal says how to read it
     await expect(`SELECT count(*) FILTER (${n} <> 0), count(*) FILTER (NOT ${n} = 30), count(${n}) FROM kinds k`, [5, 5, 6])
     await expect(`SELECT sum(${n}) FROM kinds k WHERE "offset" < 5`, [60])
     await expect(`SELECT sum(${n}) FROM kinds k WHERE ${n} > 15`, [50])
-    assert.deepEqual(await advised(`SELECT sum(${n}) FROM kinds k`, /in another column/), [[[60]]])
+    assert.deepEqual(
+      await advised(
+        `SELECT sum(${n}) FROM kinds k`,
+        /n is not always a number: ("n\/a" at partition 0, offset 5|{"a":1} at partition 0, offset 6)/,
+      ),
+      [[[60]]],
+    )
   }
   assert.equal((await rowsOf(api, "FROM kinds WHERE n = 'n/a'")).length, 1)
   assert.equal((await rowsOf(api, 'FROM kinds')).length, 8)
   await expect(`SELECT count(struct_extract(k.user, 'n')) FROM kinds k`, [6])
-  await advised(`SELECT count(k.user ->> 'n') FROM kinds k`, /in another column/)
-  await advised('SELECT list(n) FROM kinds WHERE n > 15 OR "offset" > 0', /in another column/)
-  assert.deepEqual(await advised('SELECT n FROM kinds WHERE "offset" IN (1, 5)', /"n_string"/), [
-    [[10], [null]],
-    [['10'], ['n/a']],
-  ])
-  assert.deepEqual(await advised('SELECT count(*) FROM kinds JOIN range(25) r(id) ON n = id', /in another column/), [[[3]]])
-  assert.deepEqual(await advised('SELECT n, n_string FROM kinds', /in another column/), [])
+  await expect(`SELECT count(k.user ->> 'n') FROM kinds k`, [6])
+  await expect('SELECT list(n ORDER BY "offset") FROM kinds WHERE n > 15 OR "offset" = 5', [[20, 30, 'n/a']])
+  await expect('SELECT n, "user" FROM kinds WHERE "offset" IN (1, 5) ORDER BY "offset"', [10, { n: 10 }], ['n/a', { n: 'n/a' }])
+  await expect('SELECT count(*) FROM kinds JOIN range(25) r(id) ON n = id', [3])
+  await expect(`SELECT avg(n), max(n) FROM kinds WHERE n <> 'n/a' AND "offset" <> 6`, [15, 30])
+  await expect(`SELECT n ->> 'a', n.a FROM kinds WHERE "offset" IN (5, 6) ORDER BY "offset"`, [null, null], ['1', 1])
+  await expect('SELECT n, n_string FROM kinds WHERE "offset" = 5', [null, 'n/a'])
   const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT min(n) FROM kinds', allowIncomplete: true })
   assert.deepEqual([rows, warnings.length], [[[0]], 1])
 })
 
-test('a pattern that takes only some columns of a field is refused', async () => {
+test('a pattern takes whole fields', async () => {
   await mixed('picked', [{ id: 1, n: 1 }], [{ id: 2, n: 'n/a' }])
   for (const items of ["count(COLUMNS('^n$'))", "COLUMNS('^(n)$') AS 'm'", "COLUMNS(['n'])", "COLUMNS(lambda c: c = 'n')", "p.* LIKE 'n'"])
-    assert.deepEqual(await advised(`SELECT ${items} FROM (FROM picked) p`, /"n_string"/), [], items)
-  await expect("SELECT count(COLUMNS('^n')), sum(COLUMNS('^id$')) FROM picked", [1, 1, 3])
+    await expect(`SELECT ${items} FROM (FROM picked) p WHERE id = 2`, [items.startsWith('count') ? 1 : 'n/a'])
+  await expect("SELECT count(COLUMNS('^n')), sum(COLUMNS('^id$')) FROM picked", [2, 3])
   await expect(`SELECT count(COLUMNS('^n$')) FROM picked WHERE "offset" < 2`, [1])
   await expect("SELECT count(COLUMNS('^x$')), count(COLUMNS(['x', 'id'])) FROM picked, range(1) r(x)", [3, 2, 3])
 })
 
-test('a field of several columns is refused if it is taken from a whole row', async () => {
+test('a field of several columns is whole, or refused, if it is taken from a whole row', async () => {
   await mixed('packed', [{ id: 1, n: 1 }], [{ id: 2, n: 'n/a' }])
-  const rows = ['SELECT unnest(p)', 'SELECT unnest(arg_max(p, id))', 'SELECT max(COLUMNS(*))'].map(
-    one => `${one} FROM packed p WHERE id > 0`,
-  )
-  for (const from of [...rows, 'PIVOT packed ON id USING count(*)']) await advised(`SELECT count(n) FROM (${from})`, /"n_string"/)
+  await expect('SELECT count(n) FROM (SELECT unnest(p) FROM packed p WHERE id > 0)', [2])
+  await expect('SELECT n FROM (SELECT unnest(arg_max(p, id)) FROM packed p)', ['n/a'])
+  for (const from of ['SELECT max(COLUMNS(*)) FROM packed p WHERE id > 0', 'PIVOT packed ON id USING count(*)'])
+    await advised(`SELECT count(n) FROM (${from})`, /n is not always a number/)
   const last = 'FROM (SELECT arg_max(p, id) AS last FROM packed p)'
-  await advised(`SELECT last.n ${last}`, /"n_string"/)
+  await expect(`SELECT last.id, last.n ${last}`, [2, 'n/a'])
   await expect(`SELECT last.n, last.n_string ${last}`, [null, 'n/a'])
-  await expect(`SELECT last.id ${last}`, [2])
   const step = 'SELECT p.* FROM packed p, r WHERE p.id = r.id - 1 AND r.n IS NOT NULL'
-  await advised(`WITH RECURSIVE r AS (FROM packed WHERE id = 2 UNION ALL ${step}) SELECT count(*) FROM r`, /"n_string"/)
+  await expect(`WITH RECURSIVE r AS (FROM packed WHERE id = 2 UNION ALL ${step}) SELECT count(*) FROM r`, [2])
   assert.equal((await rowsOf(api, 'SELECT p.*, r.n FROM packed p JOIN range(3) r(n) ON r.n = p.id')).length, 2)
 })
 
-test('a field of several columns is refused if it is taken by its position', async () => {
+test('a field of several columns is whole if it is taken by its position', async () => {
   await mixed('placed', [{ box: { n: 1 }, lid: { m: 1 } }], [{ box: { n: 'n/a' }, lid: { m: 2 } }])
-  await advised('SELECT count(struct_extract_at(box, 1)) FROM placed', /"n_string"/)
-  await advised('SELECT count(struct_values(box)[1]) FROM placed', /"n_string"/)
+  await expect('SELECT count(struct_extract_at(box, 1)) FROM placed', [2])
+  await expect('SELECT count(struct_values(box)[1]) FROM placed', [2])
   await expect('SELECT sum(struct_extract_at(lid, 1)), sum(struct_values(lid)[1]) FROM placed', [3, 3])
   await expect('SELECT count(struct_extract_at(box, 1)), count(box.n_string) FROM placed', [1, 1])
 })
@@ -265,7 +269,7 @@ test('the other spelling of a field is refused if it is taken from a whole row o
   await create('trades', ['{"t":1,"T":2,"k":{"v":3,"V":4}}'])
   const last = 'FROM (SELECT arg_max(r, "offset") AS last FROM trades r)'
   await advised(`SELECT last."T" ${last}`, /The field "T" is in/)
-  await advised('SELECT candle."V" FROM (SELECT k AS candle FROM trades)', /The field "k"."V" is in/)
+  await advised('SELECT candle."V" FROM (SELECT k AS candle FROM trades)', /The field "V" is in/)
   await expect(`SELECT last.t, last.k.v ${last}`, [1, 3])
 })
 
@@ -288,18 +292,40 @@ test('a field beyond the limit of columns is read from the messages', async () =
   assert.deepEqual(await advised(older, /"timestamp" of full is ambiguous/), [[[1]], [[0]]])
 })
 
-test('many fields without a column refuse only the statements that need one of them', async () => {
+test('many fields without a column are read as if they had one', async () => {
   await create('crowded', ['{"id":1,"n":1,"note":"a"}'], { 'bayou.value.columns.max': '3' })
   await rowsOf(api, 'SELECT count(*) FROM crowded')
   const others = Array.from({ length: 60 }, (_, at) => [`field_${String.fromCodePoint(97 + (at % 26), 97 + Math.floor(at / 26))}`, at])
   await send('crowded', ...others.map(entry => JSON.stringify(Object.fromEntries([['id', 1], entry]))), '{"id":1,"n":"n/a"}')
   await expect('SELECT count(note), sum(id) FROM crowded', [1, 62])
-  await advised('SELECT count(n) FROM crowded', /"n": 1 /)
-  for (const items of ["count(COLUMNS('^n'))", '* EXCLUDE (value)']) await advised(`SELECT ${items} FROM crowded`, /"n": 1 /)
-  assert.equal((await rowsOf(api, 'SELECT * EXCLUDE (value, n) FROM crowded')).length, 62)
-  const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT * FROM crowded' })
-  assert.equal(rows.length, 62)
-  assert.match(warnings.join(), /in no column, only in value/)
+  for (const items of ['count(n)', "count(COLUMNS('^n$'))"]) await expect(`SELECT ${items} FROM crowded`, [2])
+  await expect("SELECT max(COLUMNS('_ab$')) FROM crowded", [26])
+  for (const items of ['*', '* EXCLUDE (value)']) {
+    const { columns, rows, warnings } = await api.call('POST /sql', { sql: `SELECT ${items} FROM crowded` })
+    assert.deepEqual([rows.length, columns.filter(({ name }) => name.startsWith('field_')).length, warnings], [62, 60, []])
+  }
+})
+
+test('an object that is too wide for columns has its members, lists and times', async () => {
+  const issue = (n: number) => ({ title: 'bug', opened: '2026-03-01T10:00:00Z', size: n, labels: [{ name: 'docs' }], state: 'open' })
+  await create(
+    'issues',
+    [9, 10].map(n => JSON.stringify({ id: n, issue: issue(n) })),
+    { 'bayou.value.columns.max': '3' },
+  )
+  await expect('SELECT typeof(issue) FROM issues LIMIT 1', ['JSON'])
+  await expect("SELECT max(issue.size), max(year(issue.opened)) FROM issues WHERE issue.title LIKE 'b%'", [10, 2026])
+  await expect('SELECT label.name, count(*) FROM issues, unnest(issue.labels) AS u(label) GROUP BY 1', ['docs', 2])
+  await expect("SELECT issue ->> 'state' FROM issues WHERE id = 9", ['open'])
+})
+
+test('a filter that leaves out a word works while no row has it', async () => {
+  await create('batteries', ['{"level":40}', '{"level":60}'])
+  await expect("SELECT avg(level) FROM batteries WHERE level <> 'n/a'", [50])
+  await send('batteries', '{"level":"n/a"}')
+  await expect("SELECT avg(level) FROM batteries WHERE level <> 'n/a'", [50])
+  await send('batteries', '{"level":"low"}')
+  await advised("SELECT avg(level) FROM batteries WHERE level <> 'n/a'", /^level is not always a number: "low" at partition 0, offset 3/)
 })
 
 test('ids as keys refuse neither a star nor another field', async () => {
@@ -312,8 +338,13 @@ test('a text column with numbers and words is compared with numbers', async () =
   await mixed('texts', [{ n: 'n/a' }, { n: 9 }, { n: '10' }, { n: 'none' }])
   await expect('SELECT count(*) FROM texts WHERE n > 9', [1])
   await expect('SELECT count(*) FROM texts WHERE n <> 9', [3])
-  const { suggestions } = await api.call('POST /sql', { sql: 'SELECT n FROM texts WHERE n BETWEEN 10 AND 11' }).catch(error => error)
-  await expect(suggestions[0].sql, ['10'])
+  await expect('SELECT n FROM texts WHERE n BETWEEN 10 AND 11', ['10'])
+  assert.deepEqual(await advised('SELECT sum(n) FROM texts', /^n is not always a number: "n\/a" at partition 0, offset 1\./), [[[19]]])
+  await create('prices', ['{"p":"9.4"}', '{"p":"10"}', '{"p":"free"}'], { 'bayou.value.json.hints': 'p:text' })
+  await expect('SELECT count(*) FROM prices WHERE p = 9', [0])
+  await expect('SELECT max(p) FROM prices WHERE p > 0', [10])
+  await send('prices', '{"p":"$4,000"}')
+  await advised('SELECT count(*) FROM prices WHERE p > 1000', /^p is not always a number: "\$4,000" at partition 0, offset 3\./)
 })
 
 test('spellings of a name are one field, unless a message has both', async () => {
@@ -333,8 +364,8 @@ test('an ambiguous name is refused, with a statement for each meaning', async ()
     `SELECT count(*) FROM events a, events b WHERE a.timestamp = b.timestamp AND b.timestamp < '2021-01-01'`,
   ])
     assert.deepEqual(await advised(sql, /"timestamp" of events is ambiguous/), [[[1]], [[0]]], sql)
-  assert.deepEqual(await advised('SELECT count(*) FROM events a JOIN events USING (timestamp)', /is ambiguous/), [[[1]]])
-  assert.deepEqual(await advised('SELECT max(id) AS "offset" FROM events HAVING "offset" > 0', /is ambiguous/), [[[1]]])
+  assert.deepEqual(await advised('SELECT count(*) FROM events a JOIN events USING (timestamp)', /is ambiguous/), [[[1]], [[1]]])
+  await expect('SELECT max(id) AS "offset" FROM events HAVING "offset" > 0', [1])
   const erased = async (where: string) => (await api.call('POST /topics/:topic/erasures/preview', { topic: 'events', where })).records
   assert.deepEqual([await erased('id = 1'), await erased('value_offset = 7'), await erased('record."offset" = 7')], [1, 1, 0])
   for (const where of ['"offset" = 7', `"offset"::TEXT = '7'`])
@@ -367,7 +398,7 @@ test('a member of bytes is refused, since it would be NULL', async () => {
     "WITH e AS (SELECT value FROM raw_json) SELECT value ->> '$.user.id' FROM e",
     "SELECT w ->> '$.user.id' FROM (SELECT v AS w FROM (SELECT value AS v FROM raw_json))",
   ])
-    assert.deepEqual(await advised(sql, /need decode/), [[['7']]], sql)
+    assert.deepEqual(await advised(sql, /decode\(value\) is the text/), [[['7']]], sql)
   const members = "SELECT r.key::VARCHAR AS key, e.value::VARCHAR, e.value ->> 'id' FROM raw_json r, json_each(decode(r.value)) e"
   await expect(members, ['0', '{"id":7}', '7'])
   const preview = api.call('POST /topics/:topic/erasures/preview', { topic: 'raw_json', where: "(value ->> '$.user.id') = '7'" })
@@ -389,7 +420,7 @@ test('a cast that escapes, an unknown schema and an ignored since are refused', 
   await send('gaps', '{"city":')
   await expect('SELECT count(city) FROM gaps', [1])
   await send('gaps', withId(99_999, avro('Oslo')))
-  await advised('SELECT count(city) FROM gaps', /1 with an unknown schema/)
+  await advised('SELECT count(city) FROM gaps', /its schema is unknown, as at partition 0, offset 2/)
   await expect('SELECT count(*), count(value) FROM gaps', [3, 3])
 })
 
@@ -413,8 +444,8 @@ test('a cast that escapes the value of a header is refused', async () => {
     '(WITH s(v) AS (SELECT headers[1].value FROM headed) FROM s) WHERE v::VARCHAR',
     "(SELECT map_from_entries(headers) AS m FROM headed) WHERE m['city']::VARCHAR",
   ])
-    await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /A cast of "headers"/)
-  await advised('SELECT hs::TEXT FROM headed s(p, o, t, y, k, v, hs)', /A cast of "headers"/)
+    await advised(`SELECT count(*) FROM ${rows} LIKE '%Köln%'`, /A cast of headers/)
+  await advised('SELECT hs::TEXT FROM headed s(p, o, t, y, k, v, hs)', /A cast of headers/)
   await expect('SELECT max(k::TEXT || n) FROM (SELECT key, len(headers) FROM headed) s(k, n)', ['k1'])
   await expect('SELECT headers[1].value::VARCHAR FROM headed WHERE "offset" = 1', ['Bonn'])
   await expect("SELECT max([decode(h.value, 'replace') FOR h IN headers]::VARCHAR) FROM headed", ['[Köln]'])

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { hintFor } from '../../src/sql/child/hints.ts'
 import { inspect } from '../../src/sql/child/inspect.ts'
+import { withParameters } from '../../src/sql/child/parameters.ts'
+import { MemberPicker } from '../../src/sql/child/picked-members.ts'
 import { blobText } from '../../src/sql/blob-text.ts'
 import { jsonValue } from '../../src/sql/child/json-values.ts'
 import { selectRows } from '../../src/sql/child/select-rows.ts'
@@ -45,8 +47,8 @@ test('all tables of a statement are found, with their places', async () => {
 
 test('names that might silently stand for something else than a field of a message are found', async () => {
   const sql = 'SELECT a FROM t, (SELECT b, t.c, 1 AS d FROM u GROUP BY d) WHERE User = 1 AND e IN (SELECT f FROM u JOIN v USING (g))'
-  const { columnNames, unsureNames } = await inspect(connection, sql)
-  assert.deepEqual([columnNames.toSorted().join(' '), unsureNames.toSorted().join(' ')], ['User a b c d e f g t', 'User b f'])
+  const { names, unsureNames } = await inspect(connection, sql)
+  assert.deepEqual([names.toSorted().join(' '), unsureNames.toSorted().join(' ')], ['User a b c d e f g t', 'User b e f'])
 })
 
 test('a table gets another name in a statement, and keeps its alias', async () => {
@@ -81,7 +83,8 @@ test('anything but one query over tables is refused', async () => {
     "SELECT ('FROM f').JSON_serialize_plan()": /json_serialize_plan is not allowed/,
     'SELECT stats(n) FROM a': /stats is not allowed/,
     'WITH "*/*.parquet" AS (SELECT 1) FROM recurring."*/*.parquet"': /cannot have a slash/,
-    'SHOW TABLES': /SHOW is not supported/,
+    'SHOW DATABASES': /only in the statement SHOW TABLES/,
+    'FROM (SHOW TABLES)': /only in the statement SHOW TABLES/,
     'SELEC 1': /syntax error at or near "SELEC"/,
   }))
     await assert.rejects(inspect(connection, sql), message, sql)
@@ -95,6 +98,53 @@ test('names and texts stay what they are in generated SQL', async () => {
     assert.deepEqual([reader.columnNames(), reader.getRows()], [[name], [[value]]])
   })
   await fc.assert(property, { numRuns: 50 })
+})
+
+test('a parameter is a value, whatever its text', async () => {
+  const text = fc.string({ unit: fc.constantFrom(...Array.from('\'"\\;-/*$?()1 \né😀a\0')) })
+  const property = fc.property(text, fc.integer(), async (value, number) => {
+    for (const [sql, given] of [
+      ["SELECT ?, 'é?' /* ? */, 1-?, ?", [value, number, [value, null]]],
+      ["SELECT $A, 'é?', 1-$b, $c -- $d", { a: value, b: number, c: [value, null] }],
+    ] as const) {
+      const reader = await connection.runAndReadAll(await withParameters(connection, sql, given))
+      assert.deepEqual(
+        JSON.stringify(reader.getRowsJS(), (_, one) => (typeof one === 'bigint' ? Number(one) : one)),
+        JSON.stringify([[value, 'é?', 1 - number, [value, null]]]),
+      )
+    }
+  })
+  await fc.assert(property, { numRuns: 30 })
+  await assert.rejects(withParameters(connection, 'SELECT ?, ?', [1]), /\$2 has no value/)
+  await assert.rejects(withParameters(connection, 'SELECT $a', { a: 1, b: 2 }), /no parameter \$b/)
+  await assert.rejects(withParameters(connection, `SELECT ${'$1, '.repeat(30)}`, ['x'.repeat(100_000)]), /more than 2,000,000 characters/)
+})
+
+test('the picked members of a message are those that JSON.parse finds', async () => {
+  const name = fc.constantFrom('a', 'A', 'b c', 'b_c', 'é', 'É', 'x"', 'z')
+  const scalar = fc.constantFrom(1, 'a"}', null, true, 2.5)
+  const valueOf = (depth: number) =>
+    depth === 0
+      ? scalar
+      : fc.oneof(scalar, fc.array(valueOf(depth - 1), { maxLength: 2 }), fc.dictionary(name, valueOf(depth - 1), { maxKeys: 4 }))
+  const picker = new MemberPicker([['a'], ['b_c', 'é'], ['x"']])
+  const wanted = { a: null, b_c: { é: null }, 'x"': null }
+  const picked = (value, members) => {
+    if (members === null) return value
+    if (typeof value !== 'object' || value === null) return null
+    if (Array.isArray(value)) return value.map(one => picked(one, members))
+    const entries = Object.entries(value).map(([key, one]) => [key, one, members[key.toLowerCase().replace(' ', '_')]])
+    return Object.fromEntries(entries.filter(([, , inner]) => inner !== undefined).map(([key, one, inner]) => [key, picked(one, inner)]))
+  }
+  const property = fc.property(fc.dictionary(name, valueOf(2)), fc.constantFrom(0, 2), fc.nat(), (message, indent, cut) => {
+    const bytes = Buffer.from(JSON.stringify(message, null, indent))
+    assert.deepEqual(
+      JSON.parse(Buffer.from(picker.pick(bytes, 0, bytes.length)!).toString()),
+      JSON.parse(JSON.stringify(picked(message, wanted))),
+    )
+    assert.equal(picker.pick(bytes, 0, cut % bytes.length), null)
+  })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 test('values become JSON without loss', async () => {

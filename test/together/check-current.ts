@@ -44,7 +44,7 @@ export async function checkCurrent(run: Run, held: Held): Promise<void> {
   // A row of an earlier format may have no column that names its record.
   const isNameless = (row: Row): boolean => !hasTimestamp(row) && row['n'] === null
   if (isWarned && (mayDiffer || rows.some(isNameless))) return checkNoneErased(topic, rows)
-  // A topic that is empty when it becomes bytes keeps its columns, and new rows leave them NULL.
+  // A topic that is empty when it becomes bytes keeps its columns, and new rows leave them NULL. The earlier release only warns of that.
   const mayKeepColumns = topic.configs['bayou.value.format'] === 'bytes' && topic.records.some(({ gone }) => gone !== null)
   if (mayKeepColumns && rows.some(isNameless) && warnings.some(warning => warning.includes('NULL in its column')))
     return checkNoneErased(topic, rows)

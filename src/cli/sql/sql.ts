@@ -2,6 +2,7 @@
 import { createReadStream } from 'node:fs'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
+import { jsonOrUndefined } from '../../../storage/json/json-or-undefined.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
 import type { Input } from '../../http/api/contract/routes.ts'
 import { csvLines, csvOf } from '../../http/api/contract/sql-text.ts'
@@ -21,6 +22,7 @@ import { statementOf } from './statement.ts'
 
 interface SqlOptions {
   readonly file?: string
+  readonly param?: Params
   readonly since?: number
   readonly limit?: number
   readonly allowIncomplete?: boolean
@@ -29,12 +31,14 @@ interface SqlOptions {
 }
 
 type Query = Input<'POST /sql/export'>
+type Params = Extract<NonNullable<Query['params']>, Record<string, unknown>>
 type Printed = Pick<SqlResult, 'truncated' | 'warnings'> & { readonly rowCount: number }
 
 export function sql(command: Command, cli: Cli): void {
   command
     .argument('[statement]', 'a single SQL query in DuckDB syntax (default: read from standard input)')
     .option('-f, --file <path>', 'read the statement from a file')
+    .option('--param <name=value>', 'text for the parameter $name, or for the first ? as 1=value; name:=5 passes JSON (repeatable)', param)
     .option(
       '--since <time>',
       'query only records from the last 15m, 2h, 7d, etc., or since a timestamp such as 2026-12-01T00:00:00Z',
@@ -48,6 +52,15 @@ export function sql(command: Command, cli: Cli): void {
     )
   acceptSqlComments(command)
   onBroker(command, cli, run)
+}
+
+function param(text: string, others: Params = {}): Params {
+  const [, name, isJson, value] = /^\$?([\p{L}\p{N}_]+)(:)?=(.*)$/su.exec(text) ?? []
+  if (name === undefined) throw new InvalidArgumentError('Expected NAME=TEXT or NAME:=JSON, such as country=fr or limit:=5.')
+  if (Object.hasOwn(others, name)) throw new InvalidArgumentError(`The parameter ${name} is given twice.`)
+  const parsed = isJson === undefined ? value : jsonOrUndefined(value!)
+  if (parsed === undefined) throw new InvalidArgumentError('Expected JSON after :=, such as 5, true, null or ["fr","de"].')
+  return { ...others, [name]: parsed as Params[string] }
 }
 
 function since(text: string): number {
@@ -68,7 +81,13 @@ async function run(session: Session, options: SqlOptions, argument: string | und
   if (statement.trim() === '') throw usageError('no SQL statement was given', 'For example: bayou sql "SELECT count(*) FROM orders"')
   const { signal } = terminal.closed
   terminal.progress(() => 'Running the query; press Ctrl-C to cancel')
-  const query = { sql: statement, since: options.since, limit: options.limit, allowIncomplete: options.allowIncomplete }
+  const query = {
+    sql: statement,
+    params: options.param,
+    since: options.since,
+    limit: options.limit,
+    allowIncomplete: options.allowIncomplete,
+  }
   const printed = await (terminal.isTerminal ? showResult : exportResult)(session, query, options).catch((error: unknown) => {
     if (!signal.aborted) throw error
   })

@@ -5,7 +5,11 @@ import { SqlError, pastLimit, pastMemory } from '../errors.ts'
 import { literal } from '../sql-text.ts'
 import { duckdb } from './duckdb.ts'
 import { hintFor } from './hints.ts'
-import { bytesAsText, inspect } from './inspect.ts'
+import { inspect } from './inspect.ts'
+import { withParameters } from './parameters.ts'
+import { definePickedMembers } from './picked-members.ts'
+import { mentionsOf } from './plans/operands.ts'
+import { syntaxOf } from './syntax.ts'
 import { defineLastValues } from './last-values.ts'
 import { disabledOptimizers } from './mount.ts'
 import type { Supply } from './scan/local-files.ts'
@@ -61,6 +65,7 @@ export class Database {
     // DuckDB estimates files that are read with a schema at one row, and would choose a nested loop for ASOF joins.
     await connection.run('SET asof_loop_join_threshold = 0')
     defineLastValues(connection)
+    definePickedMembers(connection)
     await connection.run(`SET allowed_configs = ['${planSettings.join("', '")}']`)
     await connection.run(`SET allowed_directories = ['./']; SET enable_external_access = false; SET lock_configuration = true`)
     return new Database(instance, connection, limits, sendRows, supply)
@@ -78,8 +83,10 @@ export class Database {
       if (!this.#hasTime) await fixTime(this.#connection)
       this.#hasTime = true
       if (name === 'inspect') return await inspect(this.#connection, input.sql)
-      if (name === 'bytesAsText') return await bytesAsText(this.#connection, input.sql)
-      if (name === 'earlyStopOf') return await this.#tables.earlyStopOf(input.sql)
+      if (name === 'withParameters') return await withParameters(this.#connection, input.sql, input.parameters)
+      if (name === 'mentions') return mentionsOf(await syntaxOf(this.#connection, input.sql), input.name)
+      if (name === 'plan') return await this.#tables.plan(input)
+      if (name === 'uses') return await this.#tables.uses(input)
       if (name === 'encodeRows') {
         const { encodeRows } = await import('./encode-rows.ts')
         return await this.#tables.select(input, () => encodeRows(this.#connection, input))
@@ -106,7 +113,9 @@ export class Database {
       else await (name === 'mount' ? this.#tables.mount(input) : this.#connection.run(input.sql))
       return null
     } catch (error) {
-      throw error instanceof SqlError ? error : this.#explained(error as Error, name === 'inspect' ? input.sql : '')
+      throw error instanceof SqlError
+        ? error
+        : this.#explained(error as Error, name === 'inspect' || name === 'withParameters' ? input.sql : '')
     }
   }
 

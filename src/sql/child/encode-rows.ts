@@ -14,6 +14,7 @@ import type { TypedValues, ValueOptions } from '../../../storage/values/value-en
 import { joinedCounts } from '../../../storage/values/as-bytes-reasons.ts'
 import type { EncodedRows, RowsToEncode } from '../calls.ts'
 import { isMissedBy } from '../fields/columns.ts'
+import { MemberPicker } from './picked-members.ts'
 
 /** The most bytes of records per file. A file is held in memory until it is complete. */
 const FILE_BYTES = 32 * 1024 * 1024
@@ -24,7 +25,7 @@ const headerName = idHeaders.value.toString()
 
 export async function encodeRows(
   connection: DuckDBConnection,
-  { sql, folder, options, isFirst, watched }: RowsToEncode,
+  { sql, folder, options, isFirst, watched, picked }: RowsToEncode,
 ): Promise<EncodedRows> {
   await rm(folder, { recursive: true, force: true })
   await mkdir(folder)
@@ -43,7 +44,7 @@ export async function encodeRows(
     ;[encoder, bytes] = [null, 0]
     return file.values!
   }
-  for await (const batch of batchesOf(connection, sql)) {
+  for await (const batch of batchesOf(connection, sql, picked && cutter(picked))) {
     ;(encoder ??= new BatchEncoder({ compression: 'snappy', packed: true, values }, columns)).append(batch)
     // Not counted by the files: one that has to be encoded again may be without its rows.
     rowCount += recordCount(batch, 0)
@@ -69,11 +70,18 @@ export async function encodeRows(
   return { ...selected, values: JSON.stringify(joined) }
 }
 
+/** Returns a function that cuts a JSON object down to some fields. In an envelope of Kafka Connect, they would be in `payload`. */
+function cutter({ paths, keepsEnvelopes }: NonNullable<RowsToEncode['picked']>): (value: Uint8Array) => Uint8Array {
+  const picker = new MemberPicker(paths)
+  const has = (value: Uint8Array, name: string): boolean => Buffer.from(value.buffer, value.byteOffset, value.length).includes(`"${name}"`)
+  return value => (keepsEnvelopes && has(value, 'schema') && has(value, 'payload') ? value : (picker.pick(value, 0, value.length) ?? value))
+}
+
 /**
  * Yields the rows of `sql` as record batches. Its columns are a row id, the value, and the header with the value's schema id. The timestamp
  * of each record carries the row id, because timestamps, unlike offsets, may come in any order.
  */
-async function* batchesOf(connection: DuckDBConnection, sql: string): AsyncGenerator<Uint8Array> {
+async function* batchesOf(connection: DuckDBConnection, sql: string, cut?: (value: Uint8Array) => Uint8Array): AsyncGenerator<Uint8Array> {
   const result = await connection.stream(sql)
   let baseOffset = 0
   try {
@@ -84,7 +92,8 @@ async function* batchesOf(connection: DuckDBConnection, sql: string): AsyncGener
         const builder = new BatchBuilder({ baseOffset })
         for (; row < ids.length && builder.sizeSoFar < BATCH_BYTES; row++) {
           const header = headers[row]?.bytes
-          builder.append(builder.recordCount, Number(ids[row]), null, values[row]!.bytes, header && [{ key: headerName, value: header }])
+          const value = (header === undefined ? cut?.(values[row]!.bytes) : undefined) ?? values[row]!.bytes
+          builder.append(builder.recordCount, Number(ids[row]), null, value, header && [{ key: headerName, value: header }])
         }
         baseOffset += builder.recordCount
         yield builder.finish()

@@ -1,8 +1,8 @@
-/** Prints the rows of a chunk as JSON arrays of `jsonValue`. Texts and timestamps, for which the library is slow, are printed directly. */
+/** Prints the rows of a chunk as JSON arrays or objects of `jsonValue`. Texts and timestamps, for which the library is slow, are printed directly. */
 import type { DuckDBDataChunk, DuckDBTimestampValue, DuckDBType } from '@duckdb/node-api'
 import { timePrinter } from '../../../storage/values/json-forms/time-printer.ts'
 import { printString, printedBytesMax, style } from '../../../storage/values/json/json-strings.ts'
-import { bracketClose, bracketOpen, comma } from '../../../storage/values/json/json-syntax.ts'
+import { braceClose, braceOpen, bracketClose, bracketOpen, comma } from '../../../storage/values/json/json-syntax.ts'
 import type { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
 import { CachedView } from '../../../storage/values/short-ranges.ts'
 import { resultBytesMax } from '../calls.ts'
@@ -16,15 +16,18 @@ const { DuckDBTypeId: ids } = duckdb
 /** `printString` needs six times the space of its text. */
 const DIRECT_BYTES_MAX = 64 * 1024
 
-/** A row of more than `resultBytesMax` may be incomplete. */
-export function rowPrinter(chunk: DuckDBDataChunk, types: readonly DuckDBType[], out: PrintedBytes): Printer {
+/** With `names`, the rows are objects. A row of more than `resultBytesMax` may be incomplete. */
+export function rowPrinter(chunk: DuckDBDataChunk, types: readonly DuckDBType[], out: PrintedBytes, names?: readonly string[]): Printer {
   const printers = types.map((type, column) => columnPrinter(chunk, column, type, out))
+  const keys = names?.map(name => Buffer.from(`${JSON.stringify(name)}:`))
+  const [open, close] = keys === undefined ? [bracketOpen, bracketClose] : [braceOpen, braceClose]
   return row => {
     for (let column = 0; column < printers.length; column++) {
-      out.byte(column === 0 ? bracketOpen : comma)
+      out.byte(column === 0 ? open : comma)
+      if (keys !== undefined) out.append(keys[column]!, 0, keys[column]!.length)
       printers[column]!(row)
     }
-    out.byte(bracketClose)
+    out.byte(close)
   }
 }
 

@@ -4,10 +4,11 @@ import { kind, skipSpace, skipValue } from '../../../storage/values/json/json-sy
 import { foundNumber } from '../../../storage/values/json/json-numbers.ts'
 import { treeOf } from '../../../storage/values/json-forms/json-tree.ts'
 import type { JsonItem, JsonValue } from '../../../storage/values/json-forms/json-tree.ts'
-import { lastValues, repeatedNames, repeatedPaths } from '../calls.ts'
+import { lastValues, repeatedName, repeatedPaths } from '../calls.ts'
 import { keyOfFields } from '../fields/columns.ts'
 import { duckdb } from './duckdb.ts'
-import { hashOfName, hashesOf, mayRepeat } from './may-repeat.ts'
+import { folded } from '../sql-text.ts'
+import { hashOfName, mayRepeat } from './may-repeat.ts'
 import { ChunkStrings } from './string-column.ts'
 
 type Results = (bytes: Uint8Array, start: number, end: number) => string | null | undefined
@@ -38,21 +39,30 @@ export function defineLastValues(connection: DuckDBConnection): void {
       }),
     )
   define(lastValues, [VARCHAR], () => (bytes, start, end) => withLastValues(bytes, start, end)?.toString())
-  define(repeatedPaths, [VARCHAR, VARCHAR], names => {
-    const only = names === '[]' ? undefined : hashesOf(JSON.parse(names) as string[])
-    return (bytes, start, end) => (mayRepeat(bytes, start, end, only) && pathsText(repeatsIn(bytes, start, end))) || null
-  })
-  define(repeatedNames, [BLOB], () => {
-    const known = new Set<number>()
+  define(
+    repeatedPaths,
+    [VARCHAR],
+    () => (bytes, start, end) => (mayRepeat(bytes, start, end) && pathsText(repeatsIn(bytes, start, end))) || null,
+  )
+  define(repeatedName, [BLOB, VARCHAR], list => {
+    const [texts, harmless] = [JSON.parse(list) as string[], new Set<number>()]
+    const words = texts.map(wordsOf).join('')
+    const isWritten = (name: string): boolean =>
+      wordsOf(name) === ' ' ? texts.some(text => text.includes(name)) : words.includes(wordsOf(name))
     return (bytes, start, end) => {
-      if (!mayRepeat(bytes, start, end, undefined, known)) return null
+      if (!mayRepeat(bytes, start, end, harmless)) return null
       // This drops a byte order mark, and replaces what is no UTF-8.
       const text = Buffer.from(utf8.decode(bytes.subarray(start, end)))
       const names = repeatsIn(text, 0, text.length).map(({ name }) => name)
-      for (const name of names) known.add(hashOfName(name))
-      return names.length === 0 ? null : names.join('\0')
+      for (const name of names) if (!isWritten(name)) harmless.add(hashOfName(name))
+      return names.find(isWritten)
     }
   })
+}
+
+/** Returns the words of a name or a JSON path, with a space around each. */
+function wordsOf(text: string): string {
+  return ` ${folded(text)} `.replaceAll(/(~[01]|[^\p{L}\p{N}_])+/gu, ' ')
 }
 
 /** Returns JSON without the earlier values of its repeated fields, each at its first place. Returns null if it has none, or is no JSON. */

@@ -4,7 +4,6 @@ import * as syntax from '../../../storage/values/json/json-syntax.ts'
 // V8 loads an imported name at each use, which makes the loop a fifth slower.
 const { backslash, braceClose, braceOpen, colon, quote } = syntax
 const LETTER_U = 0x75
-const CASE_BIT = 0x20
 const HASH_PRIME = 0x01000193
 const GOLDEN_RATIO = 0x9e3779b1
 /** The characters that short escapes stand for, by the letter after the backslash. */
@@ -19,28 +18,19 @@ let objects = 0
 let entries = new Float64Array(2 ** 9)
 const outerObjects = new Float64Array(512)
 
-/** Hashes names for `mayRepeat`, which then ignores the case of their ASCII letters. */
-export function hashesOf(names: readonly string[]): Set<number> {
-  return new Set(names.map(name => hashOfName(name, CASE_BIT)))
-}
-
-export function hashOfName(name: string, setBits = 0): number {
+export function hashOfName(name: string): number {
   const text = Buffer.from(JSON.stringify(name))
-  return hashOf(text, 1, text.length - 1, setBits)
+  return hashOf(text, 1, text.length - 1)
 }
 
-/**
- * True for all JSON that repeats a field, and for little else. With `only`, just these top-level fields and all within them count. The
- * names in `known` do not count.
- */
-export function mayRepeat(bytes: Uint8Array, start: number, end: number, only?: ReadonlySet<number>, known?: ReadonlySet<number>): boolean {
+/** True for all JSON that repeats a field, and for little else. The names in `known` do not count. */
+export function mayRepeat(bytes: Uint8Array, start: number, end: number, known?: ReadonlySet<number>): boolean {
   const table = entries
   const mask = table.length - 2
   const first = ++objects
   let object = first
   let count = 0
   let depth = 0
-  let counts = true
   /** Where the last string begins and ends. */
   let open = 0
   let close = 0
@@ -51,8 +41,6 @@ export function mayRepeat(bytes: Uint8Array, start: number, end: number, only?: 
       while (at < end && bytes[at] !== quote) at += bytes[at] === backslash ? 2 : 1
       close = at
     } else if (byte === colon) {
-      if (depth === 1 && only !== undefined) counts = only.has(hashOf(bytes, open, close, CASE_BIT))
-      if (!counts) continue
       const hash = hashOf(bytes, open, close)
       let slot = Math.imul(hash ^ (object - first), GOLDEN_RATIO) >>> Math.clz32(mask)
       for (; table[(slot &= mask)]! >= first; slot += 2) if (table[slot] === object && table[slot + 1] === hash) break
@@ -61,7 +49,7 @@ export function mayRepeat(bytes: Uint8Array, start: number, end: number, only?: 
       table[slot + 1] = hash
       if (4 * ++count < table.length) continue
       entries = new Float64Array(2 * table.length)
-      return mayRepeat(bytes, start, end, only, known)
+      return mayRepeat(bytes, start, end, known)
     } else if (byte === braceOpen) {
       if (++depth === outerObjects.length) return false
       outerObjects[depth] = object
@@ -71,8 +59,8 @@ export function mayRepeat(bytes: Uint8Array, start: number, end: number, only?: 
   return false
 }
 
-/** Hashes the UTF-16 units of a name, so that all ways to escape it have one hash. `setBits` are set in each unit. */
-function hashOf(bytes: Uint8Array, start: number, end: number, setBits = 0): number {
+/** Hashes the UTF-16 units of a name, so that all ways to escape it have one hash. */
+function hashOf(bytes: Uint8Array, start: number, end: number): number {
   let hash = 0
   for (let at = start; at < end;) {
     let unit = bytes[at++]!
@@ -88,7 +76,7 @@ function hashOf(bytes: Uint8Array, start: number, end: number, setBits = 0): num
         unit = 0xdc00 | (unit & 0x3ff)
       }
     }
-    hash = Math.imul(hash ^ (unit | setBits), HASH_PRIME)
+    hash = Math.imul(hash ^ unit, HASH_PRIME)
   }
   return hash
 }

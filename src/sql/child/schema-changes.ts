@@ -46,26 +46,25 @@ const DEPTH_MAX = 16
 export function schemaChangesOf({ schemas, written, owners }: SchemaHistory): SchemaChange[] {
   const parsed = schemas.map(rootsOf)
   const changes = new Map<string, SchemaChange>()
-  const types = new Map<Root, { rows: number; fields: string }>()
+  const types = new Map<Root, string>()
   for (const group of written) {
     const writer = writerOf(group, parsed, owners)
     if (writer === undefined) continue
     const newer = parsed.slice(group.schema).flatMap(({ all }) => all)
     const reader = newer.findLast(({ names }) => names.includes(writer.names[0]!)) ?? writer
     const fields = (writer.part.fields?.() ?? []).map(({ name }) => name)
-    types.set(reader, { rows: (types.get(reader)?.rows ?? 0) + group.rows, fields: fields.toSorted().join() })
-    for (const found of compare(reader.part, writer.part, [], [], { left: FIELDS_MAX })) {
-      const change = found.kind === 'default' ? { ...found, name: group.prefix } : found
+    types.set(reader, fields.toSorted().join())
+    for (const change of compare(reader.part, writer.part, [], [], { left: FIELDS_MAX })) {
       const key = JSON.stringify(change)
-      changes.set(key, { ...change, rows: (changes.get(key)?.rows ?? 0) + group.rows })
+      changes.set(key, { ...change, prefixes: [...(changes.get(key)?.prefixes ?? []), group.prefix] })
     }
   }
-  const alike = [...Map.groupBy(types, ([, { fields }]) => fields).values()].filter(same => same.length > 1)
-  const lookAlikes = alike.flat().map(([{ names }, { rows }]): SchemaChange => ({ kind: 'type', path: [], name: names[0]!, rows }))
+  const alike = [...Map.groupBy(types, ([, fields]) => fields).values()].filter(same => same.length > 1)
+  const lookAlikes = alike.flat().map(([{ names }]): SchemaChange => ({ kind: 'type', path: [], name: names[0]!, prefixes: [] }))
   return [...changes.values(), ...lookAlikes]
 }
 
-type Found = SchemaChange extends infer Change ? (Change extends SchemaChange ? Omit<Change, 'rows'> : never) : never
+type Found = SchemaChange extends infer Change ? (Change extends SchemaChange ? Omit<Change, 'prefixes'> : never) : never
 
 /** `path` has the names of the reader, and `written` those of the writer. */
 function* compare(reader: Part, writer: Part, path: string[], written: string[], budget: { left: number }): Generator<Found> {
@@ -85,7 +84,7 @@ function* compare(reader: Part, writer: Part, path: string[], written: string[],
       continue
     }
     // The writer of a row without a schema id is known only by its template, which states no defaults.
-    if (other.isDefaulted ?? isDefaulted) yield { kind: 'default', path: [...written, other.name], name: '' }
+    if (other.isDefaulted ?? isDefaulted) yield { kind: 'default', path: [...written, other.name] }
     if (other.name !== name) yield { kind: 'renamed', path: [...path, name], written: [...written, other.name] }
     yield* compare(part, other.part, [...path, name], [...written, other.name], budget)
   }

@@ -16,7 +16,7 @@ const BATCH_BYTES = 128 * 1024
 
 export async function selectRows(
   connection: DuckDBConnection,
-  { sql, limit, maySpill = false }: Parameters<Calls['select']>[0],
+  { sql, limit, maySpill = false, columnNames, asObjects = false }: Parameters<Calls['select']>[0],
   spillBytes: number,
 ): Promise<Rows> {
   // A statement may run several times.
@@ -24,7 +24,11 @@ export async function selectRows(
   const result = await connection.stream(sql)
   using _ = { [Symbol.dispose]: () => result.closeSync() }
   const types = result.columnTypes()
-  const columns = result.columnNames().map((name, index) => ({ name, type: types[index]!.alias ?? types[index]!.toString() }))
+  const names = columnNames ?? result.columnNames()
+  const columns = names.map((name, index) => ({ name, type: types[index]!.alias ?? types[index]!.toString() }))
+  const repeated = asObjects ? names.find((name, index) => names.indexOf(name) < index) : undefined
+  if (repeated !== undefined)
+    throw new SqlError('invalid', `the result has two columns named ${repeated}, so its rows cannot be objects`, 'Rename one with AS.')
   const batches: string[] = []
   // Each row in it is followed by a comma.
   const batch = new PrintedBytes(4096, Infinity)
@@ -40,7 +44,7 @@ export async function selectRows(
   }
   for await (const chunk of result) {
     const { rowCount } = chunk
-    const print = rowPrinter(chunk, types, batch)
+    const print = rowPrinter(chunk, types, batch, asObjects ? names : undefined)
     for (let index = 0; index < rowCount; index++, count++) {
       if (count === limit) return ended('rows')
       const start = batch.used

@@ -1,17 +1,18 @@
-/** The typed columns of a topic's table as a tree, the fields of messages that they belong to, and those that a statement names. */
+/** The typed columns of a topic's table as a tree, and the fields of messages that they belong to. */
 import { topicFields } from '../../../storage/delta/schema.ts'
 import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/json-text.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { isRepeatedStep } from '../../../storage/values/repeats.ts'
 import { columnName, fieldName, keyColumn, keyOwner } from '../../../storage/values/value-fields.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
-import type { TableUse } from './table-use.ts'
 
 /** The name of a field, or a step into the elements of a list or the values of a map. */
 type PathStep = string | { readonly into: 'array' | 'map' }
 
 /** A column, or a field of the structs in one. */
 export interface Column {
+  readonly field: DeltaField
+  readonly name: string
   /** From the top-level column down. */
   readonly names: readonly string[]
   /** The path of the column's field in messages. Several columns share one path if the type of the field has changed. */
@@ -27,12 +28,6 @@ export interface Column {
   readonly around: readonly Column[]
 }
 
-export interface NamedColumn {
-  readonly column: Column
-  /** The column's last name as the statement spells it; null if the column is only selected by a `*`. */
-  readonly spelled: string | null
-}
-
 const ownNames: ReadonlySet<string> = new Set([...topicFields.map(({ name }) => name), templateColumn].map(folded))
 
 /** Whether every topic has such a column, whatever its messages are. */
@@ -43,16 +38,6 @@ export function isOwnName(name: string): boolean {
 /** If a statement uses this alias for a topic, `record.timestamp` means the record's own timestamp, whatever fields the messages have. */
 export const recordAlias = 'record'
 
-/**
- * Returns the names of a record's own columns (such as `timestamp`) that a statement uses but may have meant as fields of the messages. A
- * name is not in doubt if the statement also uses an unambiguous spelling (`record.NAME` or `value_NAME`), or passes it to `decode`.
- */
-export function doubtfulNames(paths: readonly (readonly string[])[], decoded: readonly string[]): string[] {
-  const names = new Set(paths.map(([name]) => folded(name!)))
-  const sure = new Set([...decoded, ...paths.flatMap(([table, name]) => (folded(table!) === recordAlias && name) || [])].map(folded))
-  return [...names].filter(name => isOwnName(name) && !sure.has(name) && !names.has(`value_${name}`))
-}
-
 export function isKeyStruct({ name, owner }: DeltaField): boolean {
   return name === keyColumn && owner === keyOwner
 }
@@ -60,7 +45,7 @@ export function isKeyStruct({ name, owner }: DeltaField): boolean {
 /** The columns for the fields of values. */
 export function messageColumns(fields: readonly DeltaField[]): Column[] {
   const typed = fields.filter(field => !isOwnName(field.name) && !isKeyStruct(field))
-  return fields.some(({ name }) => name === templateColumn) ? columnsIn(typed, { names: [], fields: [], steps: [] }) : []
+  return fields.some(({ name }) => name === templateColumn) ? columnsIn(typed, []) : []
 }
 
 /** Returns the `key` of the columns for a path of fields. */
@@ -69,7 +54,7 @@ export function keyOfFields(fields: readonly string[]): string {
 }
 
 /** Equal for all spellings of a path with dots, and a prefix of the result for a path below it. */
-export function keyOfPath(path: string): string {
+function keyOfPath(path: string): string {
   return `${keyOfFields(path.split('.'))} `
 }
 
@@ -85,21 +70,32 @@ export function isMissedBy(columns: readonly ColumnPlace[], field: string): bool
   })
 }
 
-function columnsIn(fields: readonly DeltaField[], parent: Pick<Column, 'names' | 'fields' | 'steps'>): Column[] {
+/** `root` is the path in messages of the object that has the fields. A column that `isApart` has no other with its `key`. */
+export function columnsIn(fields: readonly DeltaField[], root: readonly string[], isApart?: (field: DeltaField) => boolean): Column[] {
+  return columnsUnder(fields, { names: [], fields: root, steps: [] }, isApart)
+}
+
+function columnsUnder(
+  fields: readonly DeltaField[],
+  parent: Pick<Column, 'names' | 'fields' | 'steps'>,
+  isApart?: (field: DeltaField) => boolean,
+): Column[] {
   const around: Column[] = []
   for (const field of fields) {
     const steps = [...parent.steps, field.name]
     let { type } = field
     for (; type.kind === 'array' || type.kind === 'map'; type = type.kind === 'array' ? type.element : type.value)
       steps.push({ into: type.kind })
-    const place = { names: [...parent.names, field.name], fields: [...parent.fields, fieldOf(field, parent.names.length === 0)], steps }
+    const place = { names: [...parent.names, field.name], fields: [...parent.fields, fieldOf(field, parent.fields.length === 0)], steps }
     around.push({
       ...place,
-      key: keyOfFields(place.fields),
+      field,
+      name: field.name,
+      key: isApart?.(field) === true ? `\0${field.name}` : keyOfFields(place.fields),
       type,
       sqlType: field.sqlType,
       around,
-      children: type.kind === 'struct' ? columnsIn(type.fields, place) : [],
+      children: type.kind === 'struct' ? columnsUnder(type.fields, place) : [],
     })
   }
   return around
@@ -113,33 +109,6 @@ export function fieldOf({ name, owner }: DeltaField, isTopLevel: boolean): strin
   if (owner === undefined) return isTopLevel ? fieldName(name) : name
   const [, field, shape] = /^(.+):(\w+)$/s.exec(owner) ?? []
   return shape === undefined || shape === 'nanos' || name.includes(`:${shape}`) ? owner : field!
-}
-
-/**
- * Returns the columns that a statement names. `roots` are the columns of a view, which all belong to one struct. Naming a struct stands for
- * all its fields, unless the statement takes only some.
- */
-export function namedColumns(roots: readonly Column[], uses: readonly TableUse[]): NamedColumn[] {
-  const named = new Map<Column, string | null>()
-  const byName = new Map(roots.flatMap(withDescendants).map(column => [folded(column.names.join('\0')), column]))
-  const childOf = (parent: Column | undefined, name: string): Column | undefined =>
-    byName.get(folded([...(parent?.names ?? roots[0]?.names.slice(0, -1) ?? []), name].join('\0')))
-  const rowNames = uses.flatMap(use => use.rowNames).filter(name => !isOwnName(name) && childOf(undefined, name) === undefined)
-  for (const except of [...uses.flatMap(({ stars }) => stars), ...rowNames.map((): string[] => [])])
-    for (const column of roots) if (!except.includes(folded(column.names.at(-1)!))) named.set(column, null)
-  for (const path of uses.flatMap(({ paths }) => paths)) {
-    let found: NamedColumn | undefined
-    for (const spelled of path) {
-      const isStruct = found === undefined || typeof found.column.steps.at(-1) === 'string'
-      const column = isStruct ? childOf(found?.column, spelled) : undefined
-      if (column === undefined) break
-      found = { column, spelled }
-    }
-    // If the statement has both `t` and `T`, keep the spelling that may stand for another field.
-    if (found !== undefined && (named.get(found.column) ?? found.column.fields.at(-1)) === found.column.fields.at(-1))
-      named.set(found.column, found.spelled)
-  }
-  return Array.from(named, ([column, spelled]) => ({ column, spelled }))
 }
 
 export function withDescendants(column: Column): Column[] {

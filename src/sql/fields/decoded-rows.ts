@@ -3,17 +3,17 @@
  * child process of the query.
  */
 import { serialize } from 'node:v8'
+import type { Metadata } from '../../../storage/delta/actions.ts'
+import { newTable } from '../../../storage/delta/schema.ts'
 import type { Trial } from '../../../storage/flush/trial-typing.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import { idHeaders } from '../../../storage/values/schema/schema-ids.ts'
-import { declaredColumnsMax } from '../../../storage/values/schema-growth.ts'
 import type { TypedValues, ValueOptions } from '../../../storage/values/value-encoder.ts'
 import { fileColumn, rowColumn } from '../calls.ts'
-import type { Scope } from '../calls.ts'
+import type { RowsToEncode, Scope } from '../calls.ts'
 import type { Job } from '../job.ts'
 import { identifier, literal, typeText } from '../sql-text.ts'
 import { fieldsOf } from '../tables.ts'
-import { leavesOf, messageColumns } from './columns.ts'
 import type { ColumnPlace } from './columns.ts'
 import type { FieldServices } from './topic-view.ts'
 
@@ -22,37 +22,35 @@ export interface DecodedRows extends Pick<TypedValues, 'asBytes' | 'missed'> {
   readonly rows: string
   readonly fields: readonly DeltaField[]
   readonly rowCount: number
-  /** Whether the column limit is reached, so that a schema can get no further column. */
-  readonly isFull: boolean
-  /** Whether `missed` names a field for watched columns that lack values, however many others it counts as `*`. */
-  readonly namesWatched: boolean
+  readonly metadata: Metadata
 }
 
-/** A SQL expression that identifies a row by its file and its position. */
-const rowId = `(${fileColumn}::BIGINT * ${2 ** 32} + ${rowColumn})`
-export const idHeader = `list_filter("headers", lambda header: header['key'] = ${literal(idHeaders.value.toString())})[-1]['value']`
+/** SQL expressions that identify a row by its file and its position: for the row itself, and for the row that is decoded from it. */
+export const rowId = `(${fileColumn}::BIGINT * ${2 ** 32} + ${rowColumn})`
+export const decodedId = 'epoch_us("timestamp") // 1000'
 
-/** Returns a SQL join of the rows of `from`, as `t`, with their decoded rows, as `d`. */
-export function joinedWith({ rows }: DecodedRows, from: string, kind: 'INNER' | 'LEFT'): string {
-  return `(SELECT *, ${rowId} AS "(id)" FROM ${from}) t ${kind} JOIN ${rows} d ON t."(id)" = epoch_us(d."timestamp") // 1000`
+export function idHeaderIn(headers: string): string {
+  return `list_filter(${headers}, lambda header: header['key'] = ${literal(idHeaders.value.toString())})[-1]['value']`
 }
 
-export interface RowsToDecode {
-  /** The SQL after FROM. It must yield at least one row of a topic's table, and each row must have a value. */
+export const idHeader = idHeaderIn('"headers"')
+
+export interface RowsToDecode extends Pick<RowsToEncode, 'picked'> {
+  /** A SQL relation with the `rowId` of some rows, their value, which is not NULL, and their `idHeader`. */
   readonly from: string
-  readonly limit?: number
+  readonly limit?: number | undefined
   readonly scope?: Scope
   readonly watched?: readonly ColumnPlace[]
 }
 
 export async function decodeRows(
   job: Job,
-  { from, limit = 2 ** 40, scope = 'all', watched = [] }: RowsToDecode,
+  { from, limit = 2 ** 40, scope = 'all', watched = [], picked }: RowsToDecode,
   trial: Trial,
   { typing }: FieldServices,
 ): Promise<DecodedRows> {
   const folder = `bayou decoded ${crypto.randomUUID()}`
-  const sql = `SELECT ${rowId}, "value", ${idHeader} FROM ${from} LIMIT ${limit}`
+  const sql = `FROM ${from} LIMIT ${limit}`
   let calls = 0
   const { keyFormat: _, ...config } = trial.config
   const attempt = async (options: ValueOptions): Promise<{ rows: number; values: TypedValues }> => {
@@ -62,29 +60,30 @@ export async function decodeRows(
       scope,
       folder,
       watched,
+      picked,
       options: serialize(options).toString('base64'),
       isFirst: calls++ === 0,
     })
     return { rows: encoded.rowCount, values: { ...(JSON.parse(encoded.values) as TypedValues), options } }
   }
-  const { file, metadata } = await job.unlessEnded(typing.run({ ...trial, config }, attempt))
+  const isEmpty = (await job.select(`SELECT 1 FROM ${from} LIMIT 1`, 1, scope)).rowCount === 0
+  const { file, metadata } = isEmpty
+    ? { metadata: trial.table ?? newTable }
+    : await job.unlessEnded(typing.run({ ...trial, config }, attempt))
   const fields = fieldsOf(metadata)
   const schema = fields.map(
     ({ name, type }) => `${literal(name)}: {name: ${literal(name)}, type: ${literal(typeText(type))}, default_value: NULL}`,
   )
-  await job.execute(
-    `CREATE VIEW ${identifier(folder)} AS FROM read_parquet(${literal(`${folder}/*`)}, hive_partitioning = false, schema = MAP {${schema.join(', ')}})`,
-  )
-  const leaves = leavesOf(messageColumns(fields))
-  const leavesMax = config.format === 'auto' ? declaredColumnsMax : config.columnsMax
-  const { asBytes, missed } = file.values
+  const rows = isEmpty
+    ? `SELECT ${fields.map(({ name, type }) => `NULL::${typeText(type)} AS ${identifier(name)}`).join(', ')} LIMIT 0`
+    : `FROM read_parquet(${literal(`${folder}/*`)}, hive_partitioning = false, schema = MAP {${schema.join(', ')}})`
+  await job.execute(`CREATE VIEW ${identifier(folder)} AS ${rows}`)
   return {
     rows: identifier(folder),
     fields,
-    rowCount: file.rows,
-    asBytes,
-    missed,
-    namesWatched: watched.length > 0,
-    isFull: leaves.length >= leavesMax - 1,
+    metadata,
+    rowCount: file?.rows ?? 0,
+    asBytes: file?.values.asBytes ?? {},
+    missed: file?.values.missed ?? [],
   }
 }

@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { columnFlawsIn, isInOtherColumn } from '../../../storage/delta/column-flaws.ts'
 import { marksIn } from '../../../storage/delta/typing.ts'
+import { valueFieldsOf } from '../../../storage/delta/value-columns.ts'
 import { NewestSchemas } from '../../../storage/flush/newest-schemas.ts'
 import type { Newest } from '../../../storage/flush/newest-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
@@ -22,8 +23,8 @@ import { withSchemaColumns } from '../derive/decoded-fields.ts'
 import { SqlError, undefinedIfInvalid } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { identifier } from '../sql-text.ts'
-import { keyOfFields, startsWith, twinsOf, withDescendants } from './columns.ts'
-import type { Column, NamedColumn } from './columns.ts'
+import { keyOfFields, startsWith, twinsOf } from './columns.ts'
+import type { Column } from './columns.ts'
 import type { TopicView } from './topic-view.ts'
 
 /** Rows may have the field of `column` in `other`. With `isBranch`, that holds for all values of `other`. */
@@ -37,22 +38,22 @@ export type WriterReading = Reading & { readonly writer: Layout }
 
 const SCHEMAS_MAX = 1000
 
-/** Returns the columns that a statement uses, each with a column that has its field in the rows of another version of a union. */
+/**
+ * Returns the columns that a statement reads, each with a column that has its field in the rows of another version of a union. `spelled`
+ * are those that it names too.
+ */
 export async function unionPairs(
   job: Job,
   view: TopicView,
-  named: readonly NamedColumn[],
+  { used, spelled }: { readonly used: ReadonlySet<Column>; readonly spelled: ReadonlySet<Column> },
   all: readonly Column[],
   layouts: Layouts,
 ): Promise<ColumnPair[]> {
-  const { state } = view.table
-  const spelled = new Set(named.flatMap(one => (one.spelled === null ? [] : one.column)))
   const doubled = [...spelled].filter(column => doubledIn(column) >= 0)
-  if (state === null || (doubled.length === 0 && !columnFlawsIn(state).some(isInOtherColumn))) return []
+  if (!mayHaveFormerUnions(view, doubled)) return []
   const readings = await job.unlessEnded(readingsIn(view.topic, view.auto.subject, await refsIn(job, view), layouts))
   const [kept, vacated] = [movesOf(readings), vacatedAmong(doubled, readings)]
 
-  const used = new Set(named.flatMap(({ column }) => withDescendants(column)))
   const byKey = Map.groupBy(all, ({ key }) => key)
   const pairsAt = (columns: Iterable<Column>, moves: readonly Move[]): ColumnPair[] => {
     const byStart = Map.groupBy(moves, ({ from }) => JSON.stringify(from))
@@ -71,6 +72,11 @@ export async function unionPairs(
   const ofOlder = pairsAt(used, backward).filter(({ other }) => !spelled.has(other))
   const ofNewer = [...pairsAt(used, kept), ...pairsAt(doubled, vacated)].filter(({ other }) => !used.has(other))
   return [...ofOlder.map((pair): ColumnPair => ({ ...pair, isBranch: true })), ...ofNewer]
+}
+
+export function mayHaveFormerUnions({ table: { state } }: TopicView, columns: readonly Column[]): boolean {
+  const hasSchemas = state !== null && valueFieldsOf(state.metadata).some(({ name }) => name === schemaColumn)
+  return hasSchemas && (columns.some(column => doubledIn(column) >= 0) || columnFlawsIn(state).some(isInOtherColumn))
 }
 
 /** Most versions of a schema have the same moves. */
@@ -128,7 +134,7 @@ async function cachedReadingOf(ref: SchemaRef, writer: Layout, readers: Newest['
 }
 
 /** The schemas of a table's values. Files of other programs and of current-state tables have no marks, so their rows are read. */
-async function refsIn(job: Job, { table, rows }: TopicView): Promise<SchemaRef[]> {
+async function refsIn(job: Job, { table, mounted: rows }: TopicView): Promise<SchemaRef[]> {
   const { files } = table.state!
   const marks = marksIn(files)
   const refs = valueSchemasIn([...marks])

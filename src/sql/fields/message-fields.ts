@@ -1,414 +1,397 @@
 /**
- * Runs a statement that may name fields of messages, so that its answer is either right or says what it lacks (docs/SQL.md). Users
- * know the fields of their messages better than the columns of their table.
+ * The values that the messages of a view have beyond its columns: in rows that are stored as bytes, on a topic of bytes, and in fields that
+ * were always null or empty. They are read when a statement needs them. Until then, each such row has a gap.
  */
-import type { TableFile } from '../../../storage/delta/table-file.ts'
-import { isTyped, stalenessUnder, typingOf } from '../../../storage/delta/typing.ts'
-import { formatHash, schemasMax } from '../../../storage/values/auto/marks.ts'
-import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
-import { fileColumn } from '../calls.ts'
-import type { Inspection, Selected } from '../calls.ts'
-import { SqlError } from '../errors.ts'
-import type { Suggestion } from '../errors.ts'
-import type { Job } from '../job.ts'
-import { folded, identifier, SESSION_NAMES } from '../sql-text.ts'
-import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
-import { addFields, addWithoutColumn, hiddenColumns, selectEarly } from './added-fields.ts'
-import type { AddedFields, CoveredRows } from './added-fields.ts'
-import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn, withDescendants } from './columns.ts'
-import type { Column, NamedColumn } from './columns.ts'
-import { hasFieldsBeyondLimit, limitHints } from './fields-without-column.ts'
-import { unionPairs } from './former-unions.ts'
+import type { Metadata } from '../../../storage/delta/actions.ts'
+import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
+import { anyScaleType } from '../../../storage/values/declared/declared-types.ts'
+import { fieldName, schemaColumn } from '../../../storage/values/value-fields.ts'
+import { fileColumn, pickedMembers, rowColumn } from '../calls.ts'
+import type { Scope } from '../calls.ts'
+import { folded, identifier, literal, typeText } from '../sql-text.ts'
+import { typedField } from '../sql-types.ts'
+import { columnsIn, isMissedBy, isOwnName, keyOfFields, leavesOf, messageColumns, startsWith, valueAt, withDescendants } from './columns.ts'
+import type { Column, ColumnPlace } from './columns.ts'
 import {
-  ambiguityLacks,
-  columnNameHints,
-  escapeLacks,
-  keyLacks,
-  patternLacks,
-  siblingLacks,
-  siblingsOf,
-  spellingLacks,
-  unparsedLacks,
-  waysToNumbers,
-} from './other-columns.ts'
-import { hasFirstValues, parsedValueLacks, withLastValues } from './repeated-fields.ts'
-import { suggestionsFor } from './rewordings.ts'
-import { changeLacks, changesOf, defaultLacks, groupsOf, mayLackDefaults } from './schema-history.ts'
-import type { SchemaChange } from './schema-change.ts'
-import { textOrderWarnings } from './text-order.ts'
-import { cureOf, joinedFindings, listText, rowsText, schemaKeysIn } from './topic-view.ts'
-import type { FieldServices, Findings, TopicView } from './topic-view.ts'
-import { asBytesLacks } from './values-as-bytes.ts'
-import { isMain, pathIn, wholeFieldsOf, withWholeFields } from './whole-fields.ts'
-import type { WholeField } from './whole-fields.ts'
+  decodedFieldsOf,
+  decodedSchema,
+  hasDecoded,
+  isDecoded,
+  isStillBytes,
+  missTexts,
+  pathOf,
+  placesOf,
+  unreadTexts,
+} from './decoded-fields.ts'
+import type { DecodedFields, Decoding } from './decoded-fields.ts'
+import { layersOf, nameInMessages } from './field-tree.ts'
+import type { Field } from './field-tree.ts'
+import { joinedColumns, joinedValue } from './further-columns.ts'
+import type { FurtherColumns } from './further-columns.ts'
+import type { RowGap } from './gaps.ts'
+import { fieldsWithout, hasValueIn, isJsonColumn, messageOf, tableWithout } from './json-columns.ts'
+import type { LackingFiles } from './lacking-files.ts'
+import { parsedFieldsIn } from './parsed-fields.ts'
+import type { ParsedFields } from './parsed-fields.ts'
+import type { Statement } from './statement.ts'
+import { bytesColumn, cureOf, headerColumn, listText, rowsOfRecords, templateAlias } from './topic-view.ts'
+import type { TopicView } from './topic-view.ts'
 
-export interface FieldParts {
-  readonly job: Job
-  readonly sql: string
-  /** The statement as it runs, with the names of its views. */
-  readonly renamed: string
-  readonly keepsFirstValues: boolean
-  readonly views: readonly TopicView[]
-  readonly inspection: Inspection
-  readonly services: FieldServices
-}
+/** Which rows are searched for fields: the first that the statement is about, all of these, or all of the topic. */
+export type Extent = 'first' | 'covered' | 'all'
 
-export interface Checked<T> {
-  readonly result: T
-  readonly lacks: readonly string[]
-  readonly warnings: readonly string[]
-  readonly suggestions: Suggestion[]
-  /** Whether a running backfill may remove some of the lacks. */
-  readonly mayPass: boolean
-}
+/** The gap does not count where the result shows the message too. */
+export type ValueGap = RowGap & { readonly isInValue?: true }
 
-const UNKNOWN_NAME =
-  /^Binder Error: .*(Referenced (column|table) .* not found|does not have a column|does not exist on|before it is defined|Could not find key)/
-const TEXT_AS_NUMBER =
-  /^(Binder Error: Cannot (compare|mix) values of type (VARCHAR and .*(INTEGER|DECIMAL|DOUBLE)|.* and (type )?VARCHAR)|Conversion Error: Could not convert string .* to (INT|DECIMAL|DOUBLE))/
+/** More than DuckDB evaluates at once. */
+const FIRST_ROWS = 2100
+const GUESSES_MAX = 64
+/** The alias of the rows in the SELECT of a view. */
+export const rowAlias = identifier('bayou row')
+const text = `decode(${bytesColumn}, 'replace')`
+const isObject = `${pickedMembers}(${bytesColumn}, '[]') IS NOT NULL`
 
-/**
- * Runs `select`. Values are parsed only if the statement fails without their fields, or if DuckDB might silently resolve a field's name to
- * something else.
- */
-export async function withMessageFields<T extends Selected>(parts: FieldParts, select: () => Promise<T>): Promise<Checked<T>> {
-  const { job, sql, inspection, services } = parts
-  const found: Findings[] = []
-  const views: TopicView[] = []
-  for (const view of parts.views) {
-    const isKept = parts.keepsFirstValues || !hasFirstValues(view) || namedIn(view).length === 0
-    const mended = isKept ? { view, lacks: [] } : await withLastValues(job, view, services)
-    views.push(mended.view)
-    found.push({ lacks: mended.lacks })
+/** The types that statements have found on topics of bytes, so that a repeated one reads each message once. The oldest come first. */
+const guesses = new Map<string, ParsedFields>()
+
+export class MessageFields {
+  /** Whether the statement reads whole rows, and so also the fields without a column. */
+  readsAllFields = false
+  readonly lacking: LackingFiles
+  readonly #view: TopicView
+  readonly #statement: Statement
+  /** The columns of JSON that are decoded too. */
+  #opened: readonly Column[] = []
+  /** The columns of the decoded rows. */
+  #metadata: Metadata | null = null
+  #decoded: DecodedFields | undefined
+  #parsed: (ParsedFields & { readonly extent: Extent }) | undefined
+  /** The columns whose values the statement may need from the messages. */
+  readonly #needed = new Map<string, ColumnPlace>()
+  #columns: readonly Column[] | undefined
+  #knownSources: FurtherColumns[] | undefined
+
+  constructor(view: TopicView, lacking: LackingFiles, statement: Statement) {
+    this.#view = view
+    this.#statement = statement
+    this.lacking = lacking
   }
-  const whole = new Map<TopicView, readonly WholeField[]>()
-  const added = new Map<TopicView, AddedFields>()
-  const show = async (view: TopicView, fields: readonly WholeField[]): Promise<void> => {
-    if (fields.length + (whole.get(view)?.length ?? 0) > 0)
-      await job.execute(`CREATE OR REPLACE VIEW ${view.name} AS ${withWholeFields(added.get(view)?.select ?? view.select, fields)}`)
-    whole.set(view, fields)
+
+  get #stored(): FurtherColumns {
+    const all = this.#view.columns.map(typedField)
+    const columns = fieldsWithout(
+      all,
+      this.#opened.map(({ names }) => names),
+    )
+    const valueOf = (name: string): string => {
+      const column = columns.find(one => one.name === name)!
+      return `${rowAlias}.${identifier(name)}${all.includes(column) ? '' : `::${typeText(column.type)}`}`
+    }
+    return { columns, valueOf, addTo: rows => rows, fillsLists: true }
   }
-  const showWhole = async (hasTexts: boolean): Promise<void> => {
-    for (const view of views) {
-      const all = messageColumns(view.table.fields).flatMap(withDescendants)
-      await show(view, wholeFieldsOf(view, namedIn(view, all), all, hasTexts))
+
+  get #sources(): FurtherColumns[] {
+    return (this.#knownSources ??= [this.#stored, this.#decoded, this.#parsed].filter(source => source !== undefined))
+  }
+
+  get columns(): readonly Column[] {
+    const all = (): DeltaField[] => this.#sources.reduce<DeltaField[]>((own, { columns }) => joinedColumns(own, columns), [])
+    return (this.#columns ??= columnsIn(all(), this.#view.roots[0] ?? [], column => !this.isOfMessages(column)))
+  }
+
+  /** Whether the table has no columns for fields. */
+  get storesBytes(): boolean {
+    return this.#view.hasRecords && messageColumns(this.#view.table.fields).length === 0
+  }
+
+  get mayLackColumns(): boolean {
+    return this.lacking.ofFieldsWithoutColumn !== null
+  }
+
+  /** Whether a star stands for the fields without a column too. */
+  get showsAllFields(): boolean {
+    return this.mayLackColumns && (!this.storesBytes || this.#view.progress !== null)
+  }
+
+  get needsMessages(): boolean {
+    return (this.#parsed?.columns.length ?? 0) > 0
+  }
+
+  /** Whether columns have come from the messages, so that further rows may add to them. */
+  get hasGuessedTypes(): boolean {
+    return this.#sources.length > 1
+  }
+
+  isOfMessages({ name }: DeltaField): boolean {
+    return this.#view.roots.length > 0 && !(this.#view.hasRecords && isOwnName(name))
+  }
+
+  isParsed({ names }: Pick<Column, 'names'>): boolean {
+    return this.#parsed?.columns.some(({ name }) => folded(name) === folded(names[0]!)) === true
+  }
+
+  addTo(rows: string): string {
+    return this.#sources.reduce((own, source) => source.addTo(own), rows)
+  }
+
+  valueOf(column: Column, fail: () => string): string {
+    return joinedValue(this.#sources, column.names, column.field.type, fail)
+  }
+
+  /** Returns those of `names` that no top-level column has. */
+  missing(names: readonly string[]): string[] {
+    const known = new Set(this.columns.flatMap(({ name, fields }) => [name, fields.at(-1)!].map(folded)))
+    return [...new Map(names.map(name => [folded(name), name])).values()].filter(
+      name => name !== '' && !known.has(folded(name)) && !isOwnName(name),
+    )
+  }
+
+  /** Lets `find` decode the columns of JSON that the statement names. Returns false if there are no further ones. */
+  openJson(): boolean {
+    const { columns, roots, table, progress } = this.#view
+    const all =
+      progress === null || this.#opened.length > 0 ? [] : columnsIn(columns.map(typedField), roots[0] ?? []).flatMap(withDescendants)
+    const named = all.filter(column => isJsonColumn(column) && this.#statement.names.has(folded(column.name)))
+    if (named.length === 0) return false
+    this.#opened = named
+    this.#metadata = tableWithout(
+      this.#metadata ?? table.state!.metadata,
+      roots.flatMap(root => named.map(({ names }) => [...root, ...names])),
+    )
+    this.#decoded = this.#columns = this.#knownSources = undefined
+    return true
+  }
+
+  /** Gives columns to the fields that the statement may name. */
+  async find(extent: Extent, names = this.#statement.inspection.names): Promise<void> {
+    const view = this.#view
+    const tops = [...new Set(names.filter(name => !isOwnName(name)).map(fieldName))]
+    const pathsOf = (some: readonly string[]): string[][] => view.roots.flatMap(root => some.map(name => [...root, name]))
+    if (view.roots.length === 0 || view.table.files.length === 0 || (tops.length === 0 && !this.readsAllFields)) return
+    const rows = { scope: extent === 'all' ? 'all' : 'covered', limit: extent === 'first' ? FIRST_ROWS : undefined } as const
+    const isPlain = this.storesBytes && view.progress === null && view.auto.subject === undefined
+    if (isPlain) await this.#parse(extent, pathsOf(tops))
+    const others = isPlain ? (this.#parsed!.others ?? tops) : tops
+    const lacksAll = isPlain && extent !== 'first' && this.#parsed!.columns.length === 0
+    // Only the encoder takes the fields out of an envelope of Kafka Connect.
+    if ((this.mayLackColumns || this.#opened.length > 0) && (!isPlain || others.length > 0 || lacksAll))
+      await this.#decode({ ...rows, paths: this.readsAllFields ? null : pathsOf(lacksAll ? tops : others) })
+    if (!isPlain && extent !== 'first') await this.#parseEmpty(extent, names)
+  }
+
+  async #decode(rows: Pick<Decoding, 'scope' | 'limit' | 'paths'>): Promise<void> {
+    const { job, names, services } = this.#statement
+    const isShown = (name: string): boolean => !(this.storesBytes && this.isParsed({ names: [name] }))
+    const opened = this.#opened
+    const items = opened.length === 0 ? '*' : `* REPLACE (coalesce(${bytesColumn}, encode(${messageOf(opened)})) AS ${bytesColumn})`
+    const from = `(SELECT ${items} FROM ${this.#view.rows} WHERE (${this.lacking.ofAnyField ?? 'false'} AND ${templateAlias} IS NULL) OR ${hasValueIn(opened)})`
+    const decoded = await decodedFieldsOf(job, this.#view, { ...rows, from, watched: [...this.#needed.values()] }, this.#metadata, services)
+    this.#metadata = decoded.metadata
+    // On a topic of bytes, a star has only the fields that the statement names.
+    const isWanted = ({ name, fields }: Column): boolean =>
+      this.showsAllFields || !this.storesBytes || [name, fields[0]!].some(one => names.has(folded(one)))
+    const all = columnsIn(decoded.columns, []).filter(({ name }) => isShown(name))
+    const wanted = new Set(all.filter(isWanted).map(({ key }) => key))
+    this.#decoded = {
+      ...decoded,
+      columns: all.flatMap(({ key, field }) => (wanted.has(key) ? field : [])),
+      scope: rows.limit === undefined ? rows.scope : 'query',
+    }
+    this.#columns = this.#knownSources = undefined
+  }
+
+  async #parse(extent: Extent, paths: readonly (readonly string[])[]): Promise<void> {
+    const { table, rows } = this.#view
+    const key = JSON.stringify([table.state?.metadata.id, paths])
+    const sample = {
+      rows: extent === 'first' ? `(FROM ${rows} LIMIT ${FIRST_ROWS})` : rows,
+      scope: extent === 'all' ? extent : 'covered',
+      isSample: extent === 'first',
+    } as const
+    const hasSchema = `(("value" < '\\x02'::BLOB AND octet_length("value") > 4) OR ${headerColumn} IS NOT NULL)`
+    const parsed = (extent === 'first' && guesses.get(key)) || (await parsedFieldsIn(this.#statement.job, sample, { paths, hasSchema }))
+    guesses.delete(key)
+    if (
+      parsed.isFlat &&
+      !parsed.columns.some(({ type }) => typeText(type) === '"NULL"') &&
+      parsed.others?.length === 0 &&
+      parsed.columns.length > 0
+    )
+      guesses.set(key, parsed)
+    if (guesses.size > GUESSES_MAX) guesses.delete(guesses.keys().next().value!)
+    this.#parsed = { ...parsed, extent }
+    this.#columns = this.#knownSources = undefined
+  }
+
+  /** The templates of typed rows have the names of their empty fields, so a misspelled name does not make SQL print all messages. */
+  async #parseEmpty(extent: Extent, names: readonly string[]): Promise<void> {
+    const view = this.#view
+    const { job } = this.#statement
+    if (view.progress === null || !view.hasRecords) return
+    this.#parsed = this.#columns = this.#knownSources = undefined
+    const known = new Set(this.columns.flatMap(withDescendants).map(({ key }) => key))
+    const structs = this.columns
+      .flatMap(withDescendants)
+      .filter(one => one.children.length > 0 && this.#statement.names.has(folded(one.name)) && this.isOfMessages(one.field))
+    const paths = [[], ...structs.map(({ fields }) => fields)]
+      .flatMap(parent =>
+        names.filter(name => parent.length > 0 || !isOwnName(name)).map(name => [...parent, parent.length > 0 ? name : fieldName(name)]),
+      )
+      .filter(path => !known.has(keyOfFields(path)))
+    // A template may have the name inside a JSON string, where its quotes are escaped.
+    const quoted = [...new Set(paths.map(path => path.at(-1)!))].flatMap(name => [`"${name}"`, `"${name}\\"`])
+    const texts = [text, templateAlias, ...this.#opened.map(column => valueAt(view.records === null ? column.fields : column.names))]
+    const hasName = quoted.map(name => `contains(lower(concat(${texts.join(', ')})), lower(${literal(name)}))`).join(' OR ')
+    const rows = view.records === null ? rowsOfRecords({ ...view, columns: view.table.fields }, view.mounted) : view.rows
+    const scope = extent === 'all' ? extent : 'covered'
+    if (paths.length === 0 || (await job.select(`SELECT 1 FROM ${rows} WHERE ${hasName} LIMIT 1`, 1, scope)).rowCount === 0) return
+    const isWanted = (path: readonly string[]): boolean => paths.some(one => `${keyOfFields(path)} `.startsWith(`${keyOfFields(one)} `))
+    const parsed = await parsedFieldsIn(job, { rows, scope }, { paths, hasSchema: 'false' }, (path, isInList, isNull) => {
+      const isInColumn = isInList && known.has(keyOfFields(path.slice(0, -1)))
+      return isWanted(path) && (isNull || !isInColumn)
+    })
+    this.#parsed = { ...parsed, extent }
+    this.#columns = this.#knownSources = undefined
+  }
+
+  /** Returns the gaps of a field that the statement reads whole. */
+  gapsOf(field: Field): ValueGap[] {
+    const [first] = field.parts as [Column]
+    const { topic, progress } = this.#view
+    const name = `${nameInMessages(field)} of ${topic}`
+    const isExact =
+      first.children.length === 0 && layersOf(first).length === 0 && (first.type.kind !== 'primitive' || first.type.name !== anyScaleType)
+    const isNull = field.parts.map(part => `${this.valueOf(part, () => 'NULL')} IS NULL`).join(' AND ')
+    const mayLack = isExact ? isNull : 'true'
+    const isParsed = this.isParsed(first)
+    const gaps: ValueGap[] = [...this.#malformedGaps(field, name, isNull), ...(isParsed ? [this.#misfitGap()] : [])]
+    const places = placesOf(this.#view, first)
+    const files = isParsed && this.storesBytes ? null : this.lacking.of(places)
+    const opened = this.#opened.filter(({ names }) => startsWith(names, first.names) || startsWith(first.names, names))
+    if (files === null && opened.length === 0) return gaps
+    for (const place of places) this.#needed.set(keyOfFields(pathOf(place)), place)
+    const decoded = this.#decoded !== undefined && hasDecoded(this.#decoded, first) ? this.#decoded : undefined
+    gaps.unshift(this.#undecodedGap(files ?? 'false', mayLack, decoded, opened))
+    const advice = `${progress === null ? '' : 'JSON functions on decode(value) read it. '}${cureOf(this.#view)}`
+    const miss = decoded?.missed.find(
+      ({ field: missed, reason }) => isMissedBy(places, missed) || (missed === '*' && reason === 'name' && !isExact),
+    )
+    if (miss)
+      gaps.push({ text: `${name} has a value ${missTexts[miss.reason]}`, when: `${isStillBytes} AND ${mayLack}`, advice, isInValue: true })
+    return [...gaps, ...this.#unreadGaps(decoded, isNull)]
+  }
+
+  /** Returns the gaps of a row whose fields without a column are read. */
+  get gapsOfRow(): ValueGap[] {
+    const files = this.readsAllFields ? this.lacking.ofFieldsWithoutColumn : null
+    if (files === null) return []
+    const decoded = this.#decoded?.paths === null ? this.#decoded : undefined
+    const isOfRow = (missed: string): boolean => missed.split('.').length <= this.#view.roots[0]!.length + 1
+    const miss = decoded?.missed.find(({ field, reason }) => /^(limit|map|name)$/.test(reason) && isOfRow(field))
+    const missed = miss && {
+      text: `${this.#view.topic} has a field ${missTexts[miss.reason]}`,
+      when: isStillBytes,
+      isInValue: true as const,
+    }
+    return [this.#undecodedGap(files, 'true', decoded, []), ...(missed ? [missed] : []), ...this.#unreadGaps(decoded, 'true')]
+  }
+
+  /** The first condition also matches tombstones, but it does not read the messages. */
+  #undecodedGap(files: string, mayLack: string, decoded: DecodedFields | undefined, opened: readonly Column[]): RowGap {
+    const isBytes = `${files} AND ${templateAlias} IS NULL AND ${mayLack}${decoded === undefined ? '' : ` AND octet_length(${bytesColumn}) > 0`}`
+    return {
+      text: `Rows of ${this.#view.topic} have values that are only in value`,
+      when: `${decoded === undefined ? '' : `NOT (${isDecoded}) AND `}((${isBytes}) OR ${hasValueIn(opened)})`,
+      close: async () => {
+        const paths = this.readsAllFields ? null : [...this.#needed.values()].map(pathOf)
+        await this.#decode({ scope: 'covered', paths })
+        const isStuck = decoded !== undefined && this.#decoded!.rowCount <= decoded.rowCount
+        if (isStuck && decoded.scope !== 'all') await this.#decode({ scope: 'all', paths })
+        return !isStuck || decoded.scope !== 'all'
+      },
     }
   }
-  await showWhole(false)
-  let hasTexts = false
-  const parsable = views.filter(view => storesBytes(view) || (view.messages !== undefined && view.values?.format === 'auto'))
-  /** `isEnough` says whether the fields of the rows that pass the filter will do. Otherwise the other rows add theirs. */
-  const add = async (names: readonly string[], isEnough: (view: TopicView, covered: AddedFields) => boolean): Promise<void> => {
-    const find = (view: TopicView, covered: CoveredRows): Promise<AddedFields> =>
-      storesBytes(view) ? addFields(job, view, names, services, covered) : addWithoutColumn(job, view, names, covered)
-    for (const view of parsable) {
-      const { filter } = view
-      const covered = await find(view, { filter, json: [] })
-      const wider =
-        filter === 'true' || isEnough(view, covered)
-          ? covered
-          : await find({ ...view, filter: 'true' }, { filter, json: covered.json ?? [] })
-      added.set(view, wider.columns.length > 0 ? wider : covered)
-      await show(view, whole.get(view)!)
+
+  #misfitGap(): RowGap {
+    const { isMisfit, extent } = this.#parsed!
+    const close = async (): Promise<boolean> => {
+      if (extent !== 'all') await this.find(extent === 'first' ? 'covered' : 'all')
+      return extent !== 'all'
     }
+    return { text: `The messages of ${this.#view.topic} have changed while they were read`, when: isMisfit, close }
   }
-  const remedies = [
-    // A field that was found before must stay, or its name would get another meaning.
-    ...(parsable.length > 0 ? [() => add(inspection.columnNames, (view, covered) => hasAll(covered, added.get(view)!.columns))] : []),
-    // The rows that pass the statement's filter may all lack a field, so the second attempt looks for it in all rows.
-    ...(parsable.some(({ filter }) => filter !== 'true') ? [() => add(inspection.columnNames, () => false)] : []),
-  ]
-  let mayEndEarly = views.length === 1
-  const run = async (): Promise<T> => {
-    try {
-      return await select()
-    } catch (error) {
-      for (const [view, fields] of error instanceof SqlError ? whole : []) {
-        const fitting = fields.filter(({ misfitText }) => !(error as SqlError).message.includes(misfitText))
-        if (fitting.length === fields.length) continue
-        await show(view, fitting)
-        return await run()
-      }
-      if (error instanceof SqlError && TEXT_AS_NUMBER.test(error.message)) {
-        if (!hasTexts) return await showWhole((hasTexts = true)).then(run)
-        for (const view of views) await show(view, [])
-        const choices = views.flatMap(view => waysToNumbers(view, namedIn(view)))
-        throw new SqlError('invalid', error.message, error.hint, await suggestionsFor(job, sql, choices))
-      }
-      if (!(error instanceof SqlError && UNKNOWN_NAME.test(error.message))) throw withTypeHint(error, views)
-      const only = mayEndEarly && added.get(views[0]!)?.columns.length === 0 ? views[0]! : null
-      mayEndEarly = false
-      const early = only && (await selectEarly(job, only, inspection.columnNames, parts.renamed, select))
-      if (early !== null) {
-        added.set(only!, early.added)
-        return early.result
-      }
-      const remedy = remedies.shift()
-      if (remedy === undefined) throw new SqlError('invalid', error.message, unknownNameHint(parts, added, error.message))
-      await remedy()
-      return await run()
-    }
+
+  #unreadGaps(decoded: DecodedFields | undefined, isNull: string): RowGap[] {
+    const reasons = decoded?.unread ?? []
+    if (reasons.length === 0) return []
+    const { topic, values } = this.#view
+    const cures = [
+      reasons.includes('unknown-schema') ? 'Register the schema, or set schema.registry.url to the registry that has it.' : '',
+      values?.format === 'json' || values?.format === 'schema'
+        ? 'bayou.value.format=auto reads JSON, Avro and Protobuf, also in older rows.'
+        : '',
+    ]
+    const mayBeJson = reasons.some(reason => reason !== 'unknown-schema' && reason !== 'registry' && reason !== 'bad-schema')
+    const isUnread = `${decodedSchema} IS NULL${mayBeJson ? '' : ` AND (${headerColumn} IS NOT NULL OR NOT (${isObject}))`}`
+    const why = listText(reasons.map(reason => unreadTexts[reason] ?? reason))
+    return [
+      {
+        text: `A message of ${topic} cannot be read, because ${why}`,
+        when: `${isStillBytes} AND ${isNull} AND ${isUnread}`,
+        advice: cures.join(' ').trim(),
+      },
+    ]
   }
-  // In other tables only empty fields lack a column. They are worth a search of all rows only if their name has another meaning.
-  const unknown = parsable.filter(view => storesBytes(view) || hasFieldsBeyondLimit(view))
-  const rowNames = unknown.flatMap(({ uses }) => uses.flatMap(use => use.rowNames))
-  await add(
-    [...inspection.unsureNames, ...rowNames],
-    (view, covered) => !unknown.includes(view) && hasAll(covered, mistakableNames(view, parts)),
-  )
-  const result = await run()
-  let mayPass = false
-  for (const view of views) {
-    const joined = whole.get(view)!.map(({ path }) => path.join('\0'))
-    const isOpen = (column: Column): boolean => !joined.includes(pathIn(view, column)?.join('\0') ?? '')
-    const ofText = await textLacks(parts, view, added.get(view), isOpen)
-    const ofColumns = await columnLacks(parts, withoutPaths(view, added.get(view)?.paths ?? []), isOpen)
-    found.push(added.get(view) ?? {}, ofColumns, ofText)
-    const { files = 0, problem } = view.progress ?? {}
-    mayPass ||= ofColumns.lacks.length > 0 && files > 0 && problem === undefined
+
+  /** A malformed message has no fields, unless it has their names. An erasure cannot rely on that, and needs a condition on `value` too. */
+  #malformedGaps(field: Field, name: string, isNull: string): ValueGap[] {
+    const { isErasure, names } = this.#statement
+    const files = this.lacking.withMalformed
+    if (files === null || (isErasure && names.has('value'))) return []
+    const schemas = this.#view.columns.some(one => one.name === schemaColumn) ? [`${rowAlias}.${valueAt([schemaColumn, 'id'])}`] : []
+    const hasNoSchema = [...schemas, ...(this.#decoded ? [decodedSchema] : [])].map(id => ` AND ${id} IS NULL`).join('')
+    const keys = new Set(
+      [...field.parts, ...leavesOf(field.parts).slice(0, 20)].map(({ fields }) => fields.at(-1)!.replace(/[^\p{L}\p{N}]/gu, '.')),
+    )
+    const hasName = isErasure
+      ? `trim(${text}) <> 'null'`
+      : `regexp_matches(${text}, ${literal(`(?i)(^|\\W)(${[...keys].join('|')})["']?\\s*:\\s*\\S`)})`
+    const when = `${files} AND ${templateAlias} IS NULL AND ${isNull} AND octet_length(${bytesColumn}) > 0${hasNoSchema} AND ${hasName} AND NOT (${isObject})`
+    const advice = isErasure
+      ? `Let the condition search the text of such messages too, as with OR contains(decode(value, 'replace'), 'alice@example.org').`
+      : 'Leave the record out by its "offset", or read it from decode(value).'
+    return [{ text: `${name} may be in a message that is no JSON object`, when, advice, isInValue: true }]
   }
-  const { lacks, warnings, choices } = joinedFindings(...found)
-  if (choices.length > 0) for (const view of views) await show(view, [])
-  return { result, lacks, warnings, mayPass, suggestions: await suggestionsFor(job, sql, choices) }
-}
 
-function hasAll({ columns }: AddedFields, names: readonly string[]): boolean {
-  return new Set(columns.map(folded)).isSupersetOf(new Set(names.map(folded)))
-}
-
-/** Returns the names without a column that the statement asks the view for, and that DuckDB would take for a function or another topic's column. */
-function mistakableNames(view: TopicView, { views, inspection }: FieldParts): string[] {
-  const namesOf = ({ columns }: TopicView): string[] => columns.map(({ name }) => folded(name))
-  const elsewhere = new Set([...SESSION_NAMES, ...views.flatMap(namesOf)]).difference(new Set(namesOf(view)))
-  const mistakable = elsewhere.intersection(new Set(inspection.unsureNames.map(folded)))
-  return view.uses.flatMap(({ paths }) => paths.map(([name]) => name!)).filter(name => mistakable.has(folded(name)))
-}
-
-/** A path that leaves the columns of a struct counts as a use of all of them, unless it is read from the JSON. */
-function withoutPaths(view: TopicView, parsed: readonly (readonly string[])[]): TopicView {
-  const isKept = (path: readonly string[]): boolean => !parsed.some(one => startsWith(path.map(folded), one.map(folded)))
-  return parsed.length === 0 ? view : { ...view, uses: view.uses.map(use => ({ ...use, paths: use.paths.filter(isKept) })) }
-}
-
-function storesBytes({ hasRecords, table }: TopicView): boolean {
-  return hasRecords && table.files.length > 0 && messageColumns(table.fields).length === 0
-}
-
-function unknownNameHint({ views, inspection }: FieldParts, added: ReadonlyMap<TopicView, AddedFields>, message: string): string {
-  const renamed = views.flatMap(view => columnNameHints(view, inspection.columnNames))
-  const hints = views.flatMap(view => {
-    const ofLimit = storesBytes(view) ? [] : limitHints(view, message)
-    if (ofLimit.length > 0) return ofLimit
-    const hasValues = view.hasRecords && view.table.files.some(({ records, nullValues = -1 }) => nullValues !== records)
-    if (storesBytes(view) || !hasValues || view.progress?.files === 0) return added.get(view)?.hint ?? []
-    return `Some messages of ${view.topic} are only in value, and may have fields without a column. ${cureOf(view)}`
-  })
-  return [...new Set([...renamed, ...hints]), 'DESCRIBE and the name of a table show its columns.'].join(' ')
-}
-
-/**
- * Adds a hint to two type errors: taking a field of an object that is stored as JSON text, and `sum(value)` on messages that have a field
- * named `value`.
- */
-function withTypeHint(error: unknown, views: readonly TopicView[]): unknown {
-  if (!(error instanceof SqlError)) return error
-  const ofText = error.message.includes('Cannot extract field') ? views.flatMap(view => limitHints(view, error.message)) : []
-  if (ofText.length > 0) return new SqlError('invalid', error.message, ofText.join(' '))
-  if (!/\bBLOB\b/.test(error.message) || !views.some(({ hasRecords }) => hasRecords)) return error
-  return new SqlError(
-    'invalid',
-    error.message,
-    `${error.hint ?? ''} Fields of the messages with these names are value_key and value_value.`.trim(),
-  )
-}
-
-/** Returns the typed columns that the statement names. */
-function namedIn({ table, roots, dropped, uses }: TopicView, all = messageColumns(table.fields).flatMap(withDescendants)): NamedColumn[] {
-  const columnsIn = (root: readonly string[]): Column[] =>
-    all.filter(({ names }) => names.length === root.length + 1 && startsWith(names, root))
-  return roots.flatMap(root =>
-    namedColumns(
-      columnsIn(root).filter(({ names }) => dropped?.has(names.at(-1)!) !== true),
-      uses,
-    ),
-  )
-}
-
-/** Returns the columns that the statement computes with. Inside the lists, structs and whole rows that it takes, only its words tell. */
-function writtenIn(sql: string, { uses }: TopicView, named: readonly NamedColumn[]): Column[] {
-  // JSON functions name members in quotes.
-  const texts = /->|json/i.test(sql) ? sql : sql.replaceAll(/'[^']*'(?!\s*\])/g, ' ')
-  const words = new Set(folded(texts).split(/[^\p{L}\p{N}_]+/u))
-  const isTraced = uses.some(({ paths }) => paths.length > 0) && uses.every(use => !use.isUntraced && use.rowNames.length === 0)
-  // A position may stand for any field.
-  const hasPositions = words.has('struct_extract_at') || words.has('struct_values')
-  const mayBeTaken = (one: Column): boolean => words.has(folded(one.names.at(-1)!)) || (hasPositions && isMain(one))
-  const written = named.flatMap(({ column, spelled }) =>
-    spelled === null && isTraced ? [] : withDescendants(column).filter(one => (one === column && spelled !== null) || mayBeTaken(one)),
-  )
-  return [...new Set(written)]
-}
-
-/** Adds the spellings of the members that the statement takes from a list, a struct or a whole row. */
-function withMembers(sql: string, view: TopicView, named: readonly NamedColumn[]): NamedColumn[] {
-  const members = Array.from(sql.matchAll(/[.[]["']?([\p{L}\p{N}_]+)/gu), ([, name]) => name!)
-  const spellings = Map.groupBy(new Set(members), folded)
-  const direct = new Set(named.flatMap(({ column, spelled }) => (spelled === null ? [] : column)))
-  const inner = writtenIn(sql, view, named).filter(column => !direct.has(column))
-  return [...named, ...inner.flatMap(column => (spellings.get(folded(column.names.at(-1)!)) ?? []).map(spelled => ({ column, spelled })))]
-}
-
-/** Runs a check. If it fails, the result may lack anything. */
-async function check({ job }: FieldParts, view: TopicView, what: string, find: () => Promise<Findings>): Promise<Findings> {
-  await job.pauseFor(view.table)
-  try {
-    return await find()
-  } catch (error) {
-    if (!(error instanceof SqlError) || job.signal.aborted) throw error
-    const why = error.message.split('\n')[0]!
-    return { lacks: [`${what} of ${view.topic} could not be checked, so the result may lack values: ${why}. ${error.hint ?? ''}`] }
+  get warnings(): string[] {
+    const { topic, progress } = this.#view
+    const added = this.columns.slice(this.#view.columns.length).map(({ name }) => identifier(name))
+    if (added.length === 0 || !this.storesBytes || (progress !== null && progress.files === 0)) return []
+    const advice =
+      progress === null
+        ? 'With bayou.value.format=auto all fields are columns, which are faster, and other engines have them too.'
+        : cureOf(this.#view)
+    return [
+      `${topic} stores bytes, so ${listText(added.toSorted())} came from ${this.needsMessages ? 'the JSON in value' : 'decoding each value'}. ${advice}`,
+    ]
   }
-}
 
-/** Finds what the statement asks in a way that SQL misunderstands. `isOpen` is false for a column that stands for all of its field. */
-async function textLacks(
-  parts: FieldParts,
-  view: TopicView,
-  added: AddedFields | undefined,
-  isOpen: (column: Column) => boolean,
-): Promise<Findings> {
-  const { job, sql, renamed, inspection, services } = parts
-  if (view.filter === 'false' || view.table.files.length === 0) return {}
-  const ofOrder = await check(parts, view, 'The order of texts', async () => ({
-    warnings: await textOrderWarnings(job, view, added?.columns ?? []),
-  }))
-  const found: Findings[] = [{ warnings: joinedFindings(ofOrder).warnings }]
-  const decodesValue = view.uses.some(({ decoded }) => decoded.map(folded).includes('value'))
-  if (inspection.parsesValue && view.hasRecords && decodesValue)
-    found.push(
-      await check(parts, view, 'The repeated fields', async () => ({
-        lacks: await parsedValueLacks(job, view, sql, inspection.jsonNames),
-      })),
+  /** Returns the columns that the fields of some messages would get. */
+  async someNames(from = this.#view.rows, scope: Scope = 'all', paths: Decoding['paths'] = null): Promise<string[]> {
+    const { job, services } = this.#statement
+    const { columns } = await decodedFieldsOf(job, this.#view, { from, scope, limit: FIRST_ROWS, paths, watched: [] }, null, services)
+    return columns.map(({ name }) => name)
+  }
+
+  /** The same for the top-level fields with these names. One message of each form or schema is decoded. */
+  namesAmong(names: readonly string[], { rows, scope }: { readonly rows: string; readonly scope: Scope }): Promise<string[]> {
+    const paths = names.map(name => [name])
+    const form = `TRY(json_keys(${pickedMembers}(${bytesColumn}, ${literal(JSON.stringify(paths))})))`
+    const schema = `CASE WHEN ${bytesColumn} < '\\x02'::BLOB THEN ${bytesColumn}[1:5] END, ${headerColumn}`
+    return this.someNames(
+      `(SELECT DISTINCT ON (${form}, ${schema}) ${bytesColumn}, ${headerColumn}, ${fileColumn}, ${rowColumn} FROM ${rows})`,
+      scope,
+      paths,
     )
-  if (view.hasRecords && inspection.castToText.length > 0)
-    found.push(
-      await check(parts, view, 'The bytes', async () => escapeLacks(job, view, await job.bytesAmong(inspection.castToText, renamed))),
-    )
-  if (view.hasRecords && inspection.readAsJson.length > 0)
-    found.push(
-      await check(parts, view, 'The bytes', async () => unparsedLacks(job, view, await job.bytesAmong(inspection.readAsJson, renamed))),
-    )
-  const isParsed = (added?.columns.length ?? 0) > 0 || decodesValue
-  const top = messageColumns(view.table.fields).map(({ names }) => names[0]!)
-  found.push(
-    await check(parts, view, 'The names', async () => {
-      const inValue =
-        storesBytes(view) || (view.selectFrom !== undefined && hasFieldsBeyondLimit(view))
-          ? await hiddenColumns(job, view, isParsed, services)
-          : []
-      return ambiguityLacks(view, [...new Set([...top, ...inValue])], sql)
-    }),
-    spellingLacks(
-      view,
-      withMembers(sql, view, namedIn(view)).filter(({ column }) => isOpen(column)),
-    ),
-  )
-  return joinedFindings(...found)
-}
-
-/** Finds the values that the columns of the statement lack. */
-async function columnLacks(parts: FieldParts, view: TopicView, isOpen: (column: Column) => boolean): Promise<Required<Findings>> {
-  const { job, sql, services } = parts
-  if (view.filter === 'false' || view.table.files.length === 0 || view.roots.length === 0) return joinedFindings()
-  const found: Findings[] = [{ lacks: untypedLacks(view) }]
-  const add = async (what: string, find: () => Promise<Findings>): Promise<void> => void found.push(await check(parts, view, what, find))
-  const hasLacks = (): boolean => joinedFindings(...found).lacks.length > 0
-  if (view.hasRecords) await add('The keys', () => keyLacks(job, view))
-  const all = messageColumns(view.table.fields).flatMap(withDescendants)
-  const named = namedIn(view, all)
-  if (named.length === 0) return joinedFindings(...found)
-
-  const used = [...new Set(named.flatMap(({ column }) => withDescendants(column)))]
-  const written = writtenIn(sql, view, named)
-  const stale = hasTooManySchemas(view) ? view.filter : staleRowsOf(view)
-  let changes: readonly SchemaChange[] = []
-  await add('The schemas', async () => {
-    const changesIn = async (filter: string | null): Promise<SchemaChange[]> => {
-      const groups = filter === null || view.values?.format === 'json' ? [] : await groupsOf(job, { ...view, filter })
-      return await changesOf(job, view, groups, all, services.schemas)
-    }
-    changes = await changesIn(stale)
-    const older = (await mayLackDefaults(job, view, services.layouts)) ? view.filter : stale
-    return joinedFindings(
-      changeLacks(view, changes, used),
-      await defaultLacks(job, { ...view, filter: older ?? 'false' }, older === stale ? changes : await changesIn(older), used, all),
-    )
-  })
-  await add('The columns', async () => {
-    const ofUnions = await unionPairs(job, view, named, all, services.layouts)
-    const unseen = ofUnions.filter(({ column, other }) => written.includes(column) || !used.includes(other))
-    return await siblingLacks(job, view, [...siblingsOf(written, all, changes, isOpen), ...unseen], all)
-  })
-  await add('The patterns', () => patternLacks(job, view, named, all, changes))
-  await add('The values', () => asBytesLacks(job, view, named, services))
-  const ofOtherFormat = view.progress === null ? null : staleRowsOf(view, hasOtherFormat(view))
-  if (ofOtherFormat !== null && !hasLacks())
-    await add('The rows', async () => ({ lacks: await staleLacks(job, view, ofOtherFormat, named) }))
-  if (!hasLacks()) found.push({ lacks: stoppedLacks(view, named) })
-  return joinedFindings(...found)
-}
-
-/** After the format has changed from `bytes` to `auto`, `*` lacks all fields until the first file has columns. */
-function untypedLacks(view: TopicView): string[] {
-  const isWaiting = storesBytes(view) && view.progress !== null && view.progress.files > 0
-  if (!isWaiting || view.uses.every(({ stars }) => stars.length === 0)) return []
-  return [`${view.topic} has no columns for the fields of its messages yet, so they are only in value. ${cureOf(view)}`]
-}
-
-/**
- * Returns a SQL condition for the rows whose columns may come from an earlier format or schema; null if there are none. With `auto`, the
- * Delta log says which files have such rows.
- */
-function staleRowsOf({ progress, table, filter }: TopicView, counts: (file: TableFile) => boolean = () => true): string | null {
-  if (progress === null) return filter
-  const stale = new Set(progress.stale.filter(isTyped).filter(counts))
-  if (stale.size === 0) return null
-  const indexes = table.files.flatMap((file, index) => (stale.has(file) ? index : []))
-  return indexes.length === 0 ? null : `${filter} AND ${fileColumn} IN (${indexes.join(', ')})`
-}
-
-/** The backfill does not follow the schemas beyond a limit, so any file may be outdated. */
-function hasTooManySchemas({ table }: TopicView): boolean {
-  return schemaKeysIn(table.files).length > schemasMax
-}
-
-/** Tells the files that are stale for another reason than a change of their schemas, which says exactly what they lack. */
-function hasOtherFormat({ table, values }: TopicView): (file: TableFile) => boolean {
-  const typing = typingOf(table.state!.metadata)
-  return typing?.format === formatHash(values) ? stalenessUnder({ ...typing, expected: {} }) : () => true
-}
-
-/**
- * Finds gaps in older rows that no other check sees, such as the fields of Kafka Connect's envelope, which `auto` takes out of
- * `payload`.
- */
-async function staleLacks(job: Job, view: TopicView, stale: string, named: readonly NamedColumn[]): Promise<string[]> {
-  const isWide = leavesOf(named.map(({ column }) => column)).length > NARROW_FIELDS_MAX
-  const lacks = isWide ? 'true' : named.map(({ column }) => `${valuesIn([column], 't')} = 0`).join(' OR ')
-  const sql = `SELECT count(*) FROM ${view.rows} t WHERE ${stale} AND ${identifier(templateColumn)} IS NOT NULL AND (${lacks})`
-  const [[count]] = (await job.select(sql, 1, 'covered')).rows as [[number]]
-  const names = listText(named.map(({ column }) => pathText(column.names)))
-  return count === 0
-    ? []
-    : [`${rowsText(count)} of ${view.topic} have the columns of an earlier format or schema, and may lack ${names}. ${cureOf(view)}`]
-}
-
-/** A column that waits for a backfill which has stopped lacks values permanently, even in rows that no check can read. */
-function stoppedLacks(view: TopicView, named: readonly NamedColumn[]): string[] {
-  const changing = view.progress?.problem === undefined ? [] : view.progress.changing
-  const names = named.map(({ column }) => column.names)
-  const waiting = names.filter(path => changing.some(name => `${name}.`.startsWith(`${path.join('.')}.`)))
-  return waiting.length === 0
-    ? []
-    : [`${listText(waiting.map(pathText))} of ${view.topic} needs another type, and may lack values. ${cureOf(view)}`]
+  }
 }

@@ -14,7 +14,6 @@ export interface WrittenRows {
   readonly template?: { readonly format: LayoutFormat; readonly layout: string }
   /** The second word of the templates of the rows: their schema id in hex, or `-` if it is not in the value. */
   readonly prefix: string
-  readonly rows: number
 }
 
 export interface SchemaHistory {
@@ -25,14 +24,14 @@ export interface SchemaHistory {
   readonly owners: readonly (readonly [string, string])[]
 }
 
-/** `path` has names of fields. */
-export type SchemaChange = { readonly path: readonly string[]; readonly rows: number } & (
+/** `path` has names of fields. `prefixes` are those of the rows. */
+export type SchemaChange = { readonly path: readonly string[]; readonly prefixes: readonly string[] } & (
   | { readonly kind: 'renamed'; readonly written: readonly string[] }
-  /** The rows were written without a field that cannot be null. */
-  | { readonly kind: 'missing' }
+  /** The rows were written without a field that cannot be null, or with a Protobuf schema that declares a default for it. */
+  | { readonly kind: 'missing' | 'default' }
   /**
    * `name` is, by kind: the unit that the rows were written with, whether or not it has changed; an enum symbol of the rows that has
-   * another name now; the event type of the rows; the `prefix` of rows whose Protobuf schema declares a default for the field.
+   * another name now; the event type of the rows.
    */
-  | { readonly kind: 'unit' | 'symbol' | 'type' | 'default'; readonly name: string }
+  | { readonly kind: 'unit' | 'symbol' | 'type'; readonly name: string }
 )

@@ -1,96 +1,30 @@
-/** Describes a topic under one name in a statement, with what the checks of message fields need to know about it. */
+/** A topic under one name in a statement, as its table has it. */
 import { envelopesOf } from '../../../storage/current/envelopes.ts'
-import { columnFlawsIn } from '../../../storage/delta/column-flaws.ts'
 import type { TableFile } from '../../../storage/delta/table-file.ts'
-import { marksIn, typingOf } from '../../../storage/delta/typing.ts'
+import { marksIn } from '../../../storage/delta/typing.ts'
 import { typingProgress } from '../../../storage/delta/typing-progress.ts'
 import type { TypingProgress } from '../../../storage/delta/typing-progress.ts'
-import type { TopicRecord } from '../../../storage/journal/entries.ts'
-import { isAttached } from '../../../storage/journal/locations.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { TrialTyping } from '../../../storage/flush/trial-typing.ts'
+import type { TopicRecord } from '../../../storage/journal/entries.ts'
+import { isAttached } from '../../../storage/journal/locations.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
+import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
 import { parsedSchemaKey } from '../../../storage/values/auto/marks.ts'
-import type { Inspection, TableReference } from '../calls.ts'
+import { fileColumn, messageColumn, rowColumn } from '../calls.ts'
+import { structIn } from '../declared-decimals.ts'
+import { identifier } from '../sql-text.ts'
 import type { Table } from '../tables.ts'
-import type { View } from '../view.ts'
-import type { TableUse } from './table-use.ts'
+import type { MaintainedRows, View } from '../view.ts'
+import { idHeaderIn } from './decoded-rows.ts'
 
 export interface Formats {
   /** Undefined if values and keys are bytes. */
   readonly values: ValuesConfig | undefined
   /** The config that the topic would have with `bayou.value.format=auto`. */
   readonly auto: ValuesConfig
-}
-
-/** How a view of typed rows gets to their messages. */
-export interface Messages {
-  /** A SQL relation with the rows of the topic's table that the view's rows come from. */
-  readonly records: string
-  /** Returns the SELECT of the view in which `value` is the message. Absent if the view's own SELECT always is. */
-  select?(): Promise<{ readonly select: string; readonly lacks: readonly string[] }>
-}
-
-export interface TopicView extends Formats {
-  readonly topic: string
-  /** The name of the view in SQL. */
-  readonly name: string
-  /** The SELECT that defines the view. */
-  readonly select: string
-  /** Returns that SELECT for another relation in place of `rows`. Absent if the view reads a current-state table. */
-  readonly selectFrom?: ((rows: string) => string) | undefined
-  /** Absent unless the view has records, and its table typed rows. */
-  readonly messages?: Messages | undefined
-  readonly columns: readonly DeltaField[]
-  readonly table: Table
-  /**
-   * A SQL relation with the topic's rows as the table has them, and two more columns: the index of each row's file, and its position in
-   * that file.
-   */
-  readonly rows: string
-  /** Whether the view's columns are those of a topic's own table. */
-  readonly hasRecords: boolean
-  /**
-   * The paths of the structs in the table whose fields are the view's columns: one empty path if `hasRecords`, and none for an attached
-   * table.
-   */
-  readonly roots: readonly (readonly string[])[]
-  /** The columns in `roots` that the view rightly lacks, because the database has dropped them. */
-  readonly dropped?: ReadonlySet<string> | undefined
-  readonly references: readonly TableReference[]
-  readonly uses: readonly TableUse[]
-  /** If set, only these names of the statement are the user's, so no other is ambiguous. */
-  readonly writtenNames?: readonly string[] | undefined
-  /** A SQL condition for the rows that the statement is about. */
-  readonly filter: string
-  /** The progress of the backfill. Null unless the values have the format `auto`. */
-  readonly progress: TypingProgress | null
-}
-
-/** `start` and `end` are positions in the UTF-8 bytes of the statement. */
-export interface Edit {
-  readonly start: number
-  readonly end: number
-  readonly text: string
-}
-
-/** One way to remove a lack. */
-export interface Rewording {
-  readonly label: string
-  readonly edits: readonly Edit[]
-  /** To be used if DuckDB rejects the statement with `edits`. */
-  readonly otherEdits?: readonly Edit[]
-}
-
-/** What a check has found. Each text ends with its remedy. */
-export interface Findings {
-  /** What the result is known to lack. Any entry refuses the query. */
-  readonly lacks?: readonly string[]
-  readonly warnings?: readonly string[]
-  /** For some of the lacks, the ways to change the statement so that it no longer has them. */
-  readonly choices?: readonly (readonly Rewording[])[]
 }
 
 export interface FieldServices {
@@ -100,50 +34,81 @@ export interface FieldServices {
   readonly layouts: Layouts
 }
 
-/** `path`: the name in the statement. `rows`: the relation that `select` is made of. */
+export interface TopicView extends Formats, Pick<MaintainedRows, 'columns' | 'dropped' | 'flaws' | 'hasMessagesInTopic' | 'hasTable'> {
+  readonly topic: string
+  /** The name of the view in SQL. */
+  readonly name: string
+  /** Its `files` are those that the rows come from. */
+  readonly table: Table
+  /** The name of the topic's mounted table. */
+  readonly mounted: string
+  /** A SQL relation with the rows as the topic's table has them. Null if they come from a current-state table. */
+  readonly records: string | null
+  /** A SQL relation with `columns`, and with those of `hiddenColumns` unless the topic is attached. */
+  readonly rows: string
+  /** Whether its rows are those of `mounted`, or some of them. */
+  readonly isOfTable: boolean
+  /** Whether the view's columns are those of a topic's own table. */
+  readonly hasRecords: boolean
+  /** The paths of the structs in the topic's table whose fields are the columns: one empty path if `hasRecords`, and none if attached. */
+  readonly roots: readonly (readonly string[])[]
+  /** The progress of the backfill. Null unless the values have the format `auto`. */
+  readonly progress: TypingProgress | null
+}
+
+/** The message of a row that is stored as bytes, the header with its schema id, and the template of a typed row. */
+export const [bytesColumn, headerColumn, templateAlias] = ['__delta_bayou_bytes', '__delta_bayou_header', '__delta_bayou_template']
+
+/** Returns a select list with these columns and the place of each row. `valueOf` returns SQL for a column of the topic's table. */
+export function hiddenColumns(valueOf: (name: string) => string | undefined): string {
+  const [value, headers, template] = ['value', 'headers', templateColumn].map(valueOf)
+  const header = headers === undefined ? 'NULL::BLOB' : idHeaderIn(headers)
+  return `${value ?? 'NULL::BLOB'} AS ${bytesColumn}, ${header} AS ${headerColumn}, ${template ?? 'NULL::VARCHAR'} AS ${templateAlias}, ${fileColumn}, ${rowColumn}`
+}
+
+export function hasTypedRows({ topic, table }: { readonly topic: TopicRecord; readonly table: Table }): boolean {
+  return !isAttached(topic) && table.fields.some(({ name }) => name === templateColumn)
+}
+
+/** Returns `TopicView.rows` for the rows of a topic's table. In it, `value` is the message of typed rows too. */
+export function rowsOfRecords({ columns, table, roots }: Pick<TopicView, 'columns' | 'table' | 'roots'>, records: string): string {
+  if (roots.length === 0) return records
+  const has = (name: string): boolean => table.fields.some(field => field.name === name)
+  const items = columns.map(({ name }) => (name === 'value' && has(templateColumn) ? `${messageColumn} AS "value"` : identifier(name)))
+  return `(SELECT ${items.join(', ')}, ${hiddenColumns(name => (has(name) ? `stored.${identifier(name)}` : undefined))} FROM ${records} AS stored)`
+}
+
 export function topicViewOf(
-  {
-    view,
-    topic,
-    path,
-    references,
-  }: Pick<TopicView, 'references'> & { readonly view: View; readonly topic: TopicRecord; readonly path: readonly string[] },
-  { name, select, selectFrom, rows, table }: Pick<TopicView, 'name' | 'select' | 'selectFrom' | 'rows' | 'table'>,
+  { view, topic }: { readonly view: View; readonly topic: TopicRecord },
+  { records, ...own }: Pick<TopicView, 'name' | 'table' | 'mounted' | 'isOfTable'> & { readonly records: string },
   formats: Formats,
-  { tableUses }: Inspection,
+  maintained: MaintainedRows | null,
 ): TopicView {
+  const { table } = own
   const metadata = table.state?.metadata ?? null
   const source = { topic, fields: table.fields, metadata }
   const hasRecords = view.hasRecords(source)
   const roots = hasRecords ? [[]] : metadata === null || isAttached(topic) ? [] : envelopesOf(metadata).map(outer => [...outer, 'after'])
-  const uses = tableUses.filter(use => use.table.join('\0') === path.join('\0'))
-  const filters = uses.map(({ filter }) => filter).filter(filter => filter !== 'false')
-  const isCut = hasRecords && !filters.includes(null)
-  const filter = filters.length === 0 ? 'false' : isCut ? `((${filters.join(') OR (')}))` : 'true'
   const progress =
     metadata !== null && formats.values?.format === 'auto' ? typingProgress({ metadata, files: table.files }, formats.values) : null
-  return {
-    ...formats,
-    progress,
-    topic: topic.name,
-    name,
-    select,
-    selectFrom,
-    columns: view.columns(source),
-    table,
-    rows,
-    hasRecords,
-    roots,
-    references,
-    uses,
-    filter,
+  const common = { ...formats, ...own, topic: topic.name, hasRecords, roots, progress }
+  if (maintained === null) {
+    const columns = view.columns(source)
+    return { ...common, columns, records, rows: rowsOfRecords({ columns, table, roots }, records) }
   }
+  // A current-state table does not say which field a column belongs to.
+  const owners = new Map(fieldsUnder(roots, table.fields).map(({ name, owner }) => [name, owner]))
+  const withOwner = (column: DeltaField, owner = owners.get(column.name)): DeltaField => ({
+    ...column,
+    ...(owner !== undefined && { owner }),
+  })
+  const { files, ...rows } = maintained
+  const columns = rows.columns.map(column => withOwner(column))
+  return { ...common, ...rows, columns, records: null, table: { ...table, files }, progress: progress && { ...progress, stale: [] } }
 }
 
-/** Whether the log of the topic's table says that every value is in its column. */
-export function isComplete({ table: { state }, progress }: TopicView): boolean {
-  if (state === null || progress?.files !== 0) return false
-  return typingOf(state.metadata)?.isComplete === true && columnFlawsIn(state).length === 0
+export function fieldsUnder(roots: TopicView['roots'], fields: readonly DeltaField[]): DeltaField[] {
+  return roots.flatMap(root => root.reduce(structIn, fields))
 }
 
 /** Returns one key for each schema that the values of these files have. */
@@ -156,12 +121,10 @@ export function schemaKeysIn(files: readonly TableFile[]): string[] {
   return [...keys].filter(key => parsedSchemaKey(key)?.part === 'value')
 }
 
-export function joinedFindings(...all: Findings[]): Required<Findings> {
-  return {
-    lacks: all.flatMap(({ lacks = [] }) => lacks.map(text => text.trim())),
-    warnings: all.flatMap(({ warnings = [] }) => warnings.map(text => text.trim())),
-    choices: all.flatMap(({ choices = [] }) => choices),
-  }
+/** Returns a SQL condition for the rows of some files. Null if there are none. */
+export function inFiles({ table: { files } }: TopicView, counts: (file: TableFile) => boolean): string | null {
+  const indexes = files.flatMap((file, index) => (counts(file) ? index : []))
+  return indexes.length === 0 ? null : indexes.length === files.length ? 'true' : `${fileColumn} IN (${indexes.join(', ')})`
 }
 
 export function rowsText(count: number): string {

@@ -59,7 +59,8 @@ export const walks: Walks = {
     await reader.sh(`${serve}\n${produceOrders}`)
     await reader.block('sum(amount)', { prints: totals })
     await reader.block('--since', { after: 'cat orders.csv', prints: /^timestamp,country,amount\r?\n(?:.*Z,\w\w,[\d.]+\r?\n){3}/m })
-    await reader.block('curl', { prints: /"rows":\[\[3\]\],"truncated":false/ })
+    await reader.block('count(*)', { prints: /"rows":\[\[3\]\],"truncated":false/ })
+    await reader.block('rowFormat', { prints: /"rows":\[\{"amount":2\}\]/ })
   },
 
   async 'docs/GROUPS.md'(reader) {

@@ -8,7 +8,7 @@ export const walks: Walks = {
     await reader.inline('bayou table orders', { soon: /all rows have their columns[^]*amount\W+double/ })
     await reader.block('"amount":"unknown"', {
       replace: ['FROM orders"', 'FROM orders" || echo refused'],
-      prints: /1 row in "amount_string"[^]*TRY_CAST\("amount" AS DOUBLE\)[^]*refused/,
+      prints: /amount is not always a number: "unknown" at partition 0, offset 1[^]*sum\(TRY_CAST\(amount AS DOUBLE\)\)[^]*refused/,
     })
     await reader.inline('bayou table orders', { soon: /some values of "amount" have a different type/ })
 

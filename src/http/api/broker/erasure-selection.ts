@@ -35,7 +35,8 @@ import { isCompacted } from '../derived/rules.ts'
 import { UnreachableRows } from '../derived/unreachable.ts'
 import { invalid } from '../kafka/calls.ts'
 import type { BrokerContext } from './context.ts'
-import { answerQuery, apiErrorOf } from './sql.ts'
+import { answerQuery, apiErrorOf, conditionOf } from './sql.ts'
+import type { Condition } from './sql.ts'
 
 export interface Selection extends Selected, Pick<ErasureOrder, 'earlier' | 'revived'> {
   /** By partition, the offset below which the table had all committed records at the time of the selection. */
@@ -65,9 +66,9 @@ const schemas = new Map([
 
 /** Throws ApiError, ErasureRefusedError, and the errors of the store and of tables. */
 export async function selectRecords(topic: TopicRecord, request: Request, ancestry: Ancestry, context: BrokerContext): Promise<Selection> {
-  const { where } = request
   const given = request.keys?.map(key => Uint8Array.from(typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64')))
-  if ((given === undefined) === (where === undefined)) throw invalid('specify exactly one of "keys" and "where"')
+  if ((given === undefined) === (request.where === undefined)) throw invalid('specify exactly one of "keys" and "where"')
+  const where = request.where === undefined ? undefined : await conditionOf(request.where, context)
   const { parts, clock, signal } = context
   const ends = await flushAll(parts.broker.engine.shardNetwork.of({ id: null, topicId: topic.id }), topic.partitions, clock, signal)
   const table = await parts.tables.reader.open(topic, { flush: true, signal })
@@ -203,12 +204,12 @@ async function withCondition(
   topic: TopicRecord,
   state: TableState,
   current: Current | null,
-  where: string,
+  where: Condition,
   context: BrokerContext,
 ): Promise<Found> {
   const [name, fields] = [identifier(topic.name), fieldsOf(state.metadata)]
   if (current === null) return await matching(`topics.${name}`, where, context)
-  const words = new Set(folded(where.replaceAll(/'[^']*'/g, ' ')).split(/[^\p{L}\p{N}_]+/u))
+  const words = new Set(where.names.map(folded))
   const lacked = (hasOnlyBytes(fields) ? [] : lackedColumns(fields, current.stored)).filter(column => words.has(folded(column)))
   const found = hasOnlyBytes(fields) ? [] : [await matching(`topics.${name}`, where, context)]
   found.push(await (lacked.length === 0 ? matching(`${STORED}.${name}`, where, context) : inOutlivedRows(topic, lacked, where, context)))
@@ -225,10 +226,10 @@ async function withCondition(
  * Evaluates a condition that names columns which the current-state table lacks. A record has more columns than its row, so the record alone
  * decides while it exists. Only rows that have outlived their records are tested here.
  */
-async function inOutlivedRows(topic: TopicRecord, lacked: readonly string[], where: string, context: BrokerContext): Promise<Found> {
+async function inOutlivedRows(topic: TopicRecord, lacked: readonly string[], where: Condition, context: BrokerContext): Promise<Found> {
   const name = identifier(topic.name)
   const count = async (rows: string): Promise<number> => {
-    const answer = await answerQuery({ sql: `SELECT count(*) FROM ${rows}`, limit: 1, sinceMs: null, schemas }, context)
+    const answer = await answerQuery({ sql: `SELECT count(*) FROM ${rows}`, limit: 1, sinceMs: null, schemas, written: where }, context)
     return (JSON.parse(answer.rows.join()) as [number])[0]
   }
   const outlived = `(FROM ${STORED}.${name} ANTI JOIN (SELECT "partition", "offset" FROM topics.${name}) USING ("partition", "offset")) AS ${name}`
@@ -237,29 +238,24 @@ async function inOutlivedRows(topic: TopicRecord, lacked: readonly string[], whe
   if (rows === 0) return found
   const lack = `The current-state table has ${rowsText(rows)} whose records are no longer in ${topic.name}. The condition cannot read ${listText(lacked)} in those rows`
   const blank = `(SELECT t.* FROM range(1) LEFT JOIN (FROM ${STORED}.${name} LIMIT 0) AS t ON true) AS ${name}`
-  if (found.runs.length > 0 && (await count(`${blank} WHERE (\n${where}\n)`)) > 0)
+  if (found.runs.length > 0 && (await count(`${blank} WHERE ${where.sql}`)) > 0)
     throw new ErasureRefusedError(
       `${lack}, and it is true for NULL, so it could erase rows that do not match; use only columns that those rows have`,
     )
   return { ...found, warnings: [...found.warnings, `${lack}.`] }
 }
 
-async function matching(table: string, where: string, context: BrokerContext, keepsFirstValues = false): Promise<Found> {
-  // The line feed ends an SQL comment in the condition. The query that evaluates it uses no aliases: DuckDB would confuse them with message
-  // fields of the same name.
-  const condition = `(\n${where}\n)`
+/** The query uses no aliases beside the condition: DuckDB would confuse them with message fields of the same name. */
+async function matching(table: string, written: Condition, context: BrokerContext, keepsFirstValues = false): Promise<Found> {
+  const { sql: condition, names } = written
   // Without this check, DuckDB would treat every number except 0 as true.
   const isBoolean = `CASE typeof(${condition}) WHEN 'BOOLEAN' THEN true ELSE error('the condition must be a boolean expression, such as id = 7') END`
-  const alias = /\brecord\s*\./i.test(where) ? ` AS ${recordAlias}` : ''
+  const alias = names.map(folded).includes(recordAlias) ? ` AS ${recordAlias}` : ''
   const rows = `SELECT DISTINCT "partition", "offset" FROM ${alias === '' ? table : `(FROM ${table})${alias}`} WHERE ${condition} AND ${isBoolean}`
   const runs = `SELECT p, min(o) AS a, max(o) AS b FROM (SELECT p, o, o - row_number() OVER (PARTITION BY p ORDER BY o) AS run FROM (${rows}) AS t(p, o))`
   const sql = `SELECT list([p, a, b]) AS runs FROM (${runs} GROUP BY p, run LIMIT ${RUNS_MAX + 1})`
-  // `where` must also parse without parentheses around it, as in the last argument. That proves that it is a single condition.
-  const answer = await answerQuery(
-    { sql, limit: 1, sinceMs: null, schemas, keepsFirstValues },
-    context,
-    `SELECT 1 WHERE\n${where}\n`,
-  ).catch((error: unknown) => {
+  const query = { sql, limit: 1, sinceMs: null, schemas, keepsFirstValues, written }
+  const answer = await answerQuery(query, context).catch((error: unknown) => {
     throw error instanceof ApiError && error.code === 'SQL_RESULT_LIMIT' ? tooManyError() : error
   })
   const [[found]] = JSON.parse(`[${answer.rows.join()}]`) as [[(number | null)[][] | null]]

@@ -19,7 +19,7 @@ import { resetOffsets } from '../kafka/groups.ts'
 import { jsonOf } from '../kafka/record-json.ts'
 import type { Range } from '../kafka/scan.ts'
 import type { BrokerContext } from './context.ts'
-import { answerQuery, apiErrorOf, findTopic } from './sql.ts'
+import { answerQuery, apiErrorOf, conditionOf, findTopic } from './sql.ts'
 
 /** Runs of consecutive matches that one query returns, beyond one for each partition. Further ones need another query. */
 export const RUNS_PER_QUERY = 50_000
@@ -92,12 +92,8 @@ async function matching(
   ranges: readonly Range[],
   context: BrokerContext,
 ): Promise<Candidates> {
-  // The line feed ends an SQL comment in the condition. It must also parse without parentheses, which proves that it is one condition.
-  const rows = `FROM topics.${identifier(topic.name)} AS ${recordAlias} WHERE (\n${where}\n)`
-  const ask = (sql: string, limit: number) =>
-    answerQuery({ sql, limit, sinceMs: null, allowIncomplete: false }, context, `SELECT 1 WHERE\n${where}\n`)
-  // The query below names these columns of the record, after which SQL would accept a plain name that may mean a field.
-  if (/\b(partition|offset|timestamp)\b/i.test(where)) await ask(`SELECT 1 ${rows} LIMIT 0`, 1)
+  const written = await conditionOf(where, context)
+  const rows = `FROM topics.${identifier(topic.name)} AS ${recordAlias} WHERE ${written.sql}`
   const [partition, offset, timestamp] = ['partition', 'offset', 'timestamp'].map(name => `${recordAlias}."${name}"`)
   const time = (ms: number): string => `TIMESTAMPTZ '${new Date(ms).toISOString()}'`
   const bounds = [
@@ -110,7 +106,8 @@ async function matching(
   const places = `(SELECT DISTINCT ${partition}, ${offset} ${rows} AND ${bounds.join(' AND ')}) AS t(p, o)`
   const numbered = `(SELECT p, o, o - row_number() OVER (PARTITION BY p ORDER BY o) AS run FROM ${places})`
   const limit = RUNS_PER_QUERY + topic.partitions
-  const answer = await ask(`SELECT p, min(o), max(o) FROM ${numbered} GROUP BY p, run ORDER BY 2 LIMIT ${limit}`, limit)
+  const sql = `SELECT p, min(o), max(o) FROM ${numbered} GROUP BY p, run ORDER BY 2 LIMIT ${limit}`
+  const answer = await answerQuery({ sql, limit, sinceMs: null, allowIncomplete: false, written }, context)
   const runs = (JSON.parse(`[${answer.rows.join()}]`) as [number, number, number][]).map(([at, first, last]) => ({
     partition: at,
     first,

@@ -11,7 +11,7 @@ import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { EncodedList, EncodedObject } from '../../json-pieces.ts'
 import { mirrorLacks, mirrorWarnings } from '../../../link/halted-mirrors.ts'
 import { attachedFields } from '../../../sql/attached-fields.ts'
-import type { Column } from '../../../sql/calls.ts'
+import type { Column, WrittenNames } from '../../../sql/calls.ts'
 import { stepLimitsOf } from '../../../sql/changes/apply.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import type { SqlErrorKind } from '../../../sql/errors.ts'
@@ -23,7 +23,8 @@ import type { ResultFile } from '../../../sql/result-files.ts'
 import { typeText } from '../../../sql/sql-text.ts'
 import { fieldsOf, tableOf } from '../../../sql/tables.ts'
 import type { Table } from '../../../sql/tables.ts'
-import { viewOf } from '../../../sql/views.ts'
+import type { View } from '../../../sql/view.ts'
+import { records, viewOf } from '../../../sql/views.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
@@ -91,46 +92,61 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
         ? name.split('.')
         : [name],
     )
-    const describe = withTopic(async (_, record): Promise<readonly DeltaField[]> => {
-      view.check?.(record, context.parts.broker.config)
-      const maintained = view.maintained === undefined ? null : await context.parts.tables.reader.openCurrent(record)?.readIfExists()
-      if (maintained !== null && maintained !== undefined) return fieldsOf(maintained.metadata)
-      const { state } = await openTable(record, context.parts)
-      if (state === null && isAttached(record)) throw noTable(record)
-      const metadata = state?.metadata ?? null
-      const all = fieldsOf(metadata)
-      return view.columns({
-        topic: record,
-        metadata,
-        fields: isAttached(record) ? attachedFields(all, attachConfigOf(record.configs)) : all,
-      })
-    })
     try {
-      return { name, columns: columnsOf(await describe({ topic: (await findTopic(topic, 'DESCRIBE', context)).name }, context)) }
+      const found = { topic: (await findTopic(topic, 'DESCRIBE', context)).name }
+      return { name, columns: columnsOf(await withTopic((_, record) => describe(record, view, context))(found, context)) }
     } catch (error) {
       throw apiErrorOf(error)
     }
   },
 }
 
+/** Returns the columns of a view as of the topic's last flush. */
+async function describe(topic: TopicRecord, view: View, context: BrokerContext): Promise<readonly DeltaField[]> {
+  view.check?.(topic, context.parts.broker.config)
+  const maintained = view.maintained === undefined ? null : await context.parts.tables.reader.openCurrent(topic)?.readIfExists()
+  if (maintained !== null && maintained !== undefined) return fieldsOf(maintained.metadata)
+  const { state } = await openTable(topic, context.parts)
+  if (state === null && isAttached(topic)) throw noTable(topic)
+  const metadata = state?.metadata ?? null
+  const all = fieldsOf(metadata)
+  return view.columns({ topic, metadata, fields: isAttached(topic) ? attachedFields(all, attachConfigOf(topic.configs)) : all })
+}
+
 async function resultOf(
-  { sql, since, limit, allowIncomplete = false }: Checked<'POST /sql'>,
+  { sql, params, since, limit, rowFormat, allowIncomplete = false }: Checked<'POST /sql'>,
   context: BrokerContext,
   file?: ResultFile,
 ): Promise<Omit<Answer, 'mayPass' | 'lacks' | 'suggestions'> & { elapsedMs: number }> {
   const startMs = context.clock.monotonic()
-  const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since), file, allowIncomplete }
+  const sinceMs = since === undefined ? null : timeOf(since)
+  const query = { sql, parameters: params, limit, sinceMs, asObjects: rowFormat === 'objects', file, allowIncomplete }
   const [long, { columns, rows, truncated, tables, warnings }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
   warnings.push(...tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
   return { columns, rows, truncated, tables, warnings, elapsedMs: Math.round(context.clock.monotonic() - startMs) }
 }
 
+/** A user's condition for a statement of the broker. */
+export interface Condition extends WrittenNames {
+  /** In parentheses. */
+  readonly sql: string
+}
+
+/** The line feeds end an SQL comment. A text that parses without parentheses around it is a single condition. Throws ApiError. */
+export async function conditionOf(where: string, { parts, signal, caller }: BrokerContext): Promise<Condition> {
+  try {
+    const { names, recordNames } = await parts.sql.run(job => job.inspect(`SELECT 1 WHERE\n${where}\n`), signal, caller.holder)
+    return { sql: `(\n${where}\n)`, names, recordNames }
+  } catch (error) {
+    throw apiErrorOf(error)
+  }
+}
+
 /**
- * Runs a query with the caller's rights. `checked` is a further statement that must parse: an erasure uses it to prove that its condition
- * is an expression by itself. Derived topics, backfills and upserts are waited for outside of the job, which would hold up other queries. Throws
- * ApiError.
+ * Runs a query with the caller's rights. Derived topics, backfills and upserts are waited for outside of the job, which would hold up
+ * other queries. Throws ApiError.
  */
-export async function answerQuery(query: Query, context: BrokerContext, checked?: string): Promise<Answer> {
+export async function answerQuery(query: Query, context: BrokerContext): Promise<Answer> {
   const { parts, caller, signal } = context
   const { broker, stopping } = parts
   const { allowIncomplete } = query
@@ -142,11 +158,10 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
   const likely = named.filter(topic => !topic.internal && !isAttached(topic) && caller.may(onTopic('READ', topic.name)))
   const attempt = async (job: Job): Promise<Attempt> => {
     const found: Found = { topics: [], warnings: [], lacks: [] }
-    const written = checked === undefined ? [] : (await job.inspect(checked)).columnNames
     const openEarly = headStart(job, likely, (topic, ended) => open(topic, parts, ended))
     // An erasure is about the rows that a topic has, whatever its source has.
     const topics = topicsFor(context, found, openEarly, isErasure ? null : catchUp)
-    return { found, answer: await runQuery(job, { ...query, writtenNames: isErasure ? written : undefined }, topics) }
+    return { found, answer: await runQuery(job, query, topics) }
   }
   try {
     if (!isErasure) await Promise.all(likely.map(({ id }) => catchUp.of(id)))
@@ -180,6 +195,8 @@ function topicsFor(context: BrokerContext, { topics, warnings, lacks }: Found, o
     typing: broker.engine.typing,
     layouts: broker.engine.layouts,
     schemas: broker.schemas,
+    describable: () => [...broker.topics.all()].filter(({ name, internal }) => !internal && context.caller.may(onTopic('DESCRIBE', name))),
+    columnsOf: topic => describe(topic, records, context),
     formatsOf: topic => formatsOf(topic, broker.config),
     async find(name, view) {
       const named = await findTopic(name, 'READ', context)

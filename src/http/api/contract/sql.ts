@@ -12,7 +12,9 @@ const result = z.object({
   columns: z.array(z.object({ name: z.string(), type })),
   rows: z
     .array(z.array(z.unknown()))
-    .describe('Integers beyond 2^53, decimals, NaN, infinities, times and blobs are strings. Structs are objects, and lists are arrays.'),
+    .describe(
+      'Integers beyond 2^53, decimals, NaN, infinities, times and blobs are strings. Structs are objects, and lists are arrays. With `rowFormat`, the rows can be objects.',
+    ),
   truncated: z.boolean().describe('Whether the result has more rows than were returned.'),
   tables: z
     .array(
@@ -29,12 +31,29 @@ const result = z.object({
 })
 export type SqlResult = z.infer<typeof result>
 
+const parametersMax = 10_000
+const scalar = z.union([
+  z.string().refine(text => text.isWellFormed(), { error: 'must be valid Unicode' }),
+  z.number(),
+  z.boolean(),
+  z.null(),
+])
+const parameter = z.union([scalar, z.array(scalar).max(parametersMax)])
+
 const statement = z.strictObject({
   sql: z
     .string()
     .min(1, { error: 'the statement is empty' })
     .max(statementLengthMax, { error: 'the statement must be at most 100,000 characters long' })
     .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' }),
+  params: z
+    .union([z.array(parameter).max(parametersMax), z.record(z.string().max(100), parameter)])
+    .optional()
+    .describe('Values for the parameters of the statement: a list for `?` or `$1`, or an object for `$name`.'),
+  rowFormat: z
+    .enum(['arrays', 'objects'])
+    .optional()
+    .describe('With `objects`, each row is an object with the names of the columns as keys.'),
   since: time.optional().describe('Include only records at or after this timestamp: Unix milliseconds, or ISO 8601 with a time zone.'),
   allowIncomplete: z
     .boolean()

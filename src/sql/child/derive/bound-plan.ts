@@ -8,7 +8,7 @@ import { nodesOf } from './tree.ts'
 
 export interface BoundType {
   readonly id: string
-  readonly type_info?: { readonly child_types?: readonly { readonly first: string }[] }
+  readonly type_info?: { readonly child_types?: readonly { readonly first: string }[] } | null
 }
 
 /** The parts of `json_serialize_plan` that are read: of operators, then of expressions. */

@@ -80,6 +80,13 @@ export function despiteNulls(condition: Condition, isDoubtful: (column: DeltaFie
   return isDoubtful(condition.path[0]!) ? { kind: 'or', parts: [condition, { kind: 'null', path: condition.path }] } : condition
 }
 
+/** Returns the condition for another table. A part admits all rows if `pathOf` finds no counterpart for it. */
+export function withPaths(condition: Condition, pathOf: (path: FieldPath) => FieldPath | null): Condition {
+  if ('parts' in condition) return { ...condition, parts: condition.parts.map(part => withPaths(part, pathOf)) }
+  const path = pathOf(condition.path)
+  return path === null ? always : { ...condition, path }
+}
+
 export type ValueKind = 'integer' | 'decimal' | 'float' | 'string' | 'binary' | 'boolean' | 'date' | 'timestamp' | 'timestamp_ntz'
 
 /** Null for the types that have no bounds. */

@@ -4,6 +4,10 @@
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
 import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.ts'
+import type { Calls } from '../../calls.ts'
+import { SqlError } from '../../errors.ts'
+import { conversionsIn } from '../plans/conversions.ts'
+import { operatorsIn } from '../plans/expressions.ts'
 import { asSelect } from '../as-select.ts'
 import { always, kindOf, typeAt } from './conditions.ts'
 import type { Condition, FieldPath } from './conditions.ts'
@@ -82,6 +86,7 @@ interface Place {
   readonly stop: Stop
 }
 
+type Statement = Parameters<Calls['select']>[0]
 type StandIns = ReadonlyMap<string, readonly DeltaField[]>
 
 /** The optimizers that planning uses. None of them looks at rows or statistics, and none makes a kind of scan that `walk` does not know. */
@@ -93,10 +98,15 @@ const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[])-?(?:\d{16,}(?=[,\]}])|[A-Z][A
 export const planSettings = ['disabled_optimizers', 'debug_verify_column_bindings']
 
 /** `limit` is the number of rows after which the result is cut. Rejects with DuckDB's error if the statement is wrong. */
-export async function scansOf(connection: DuckDBConnection, sql: string, limit: number, standIns: StandIns): Promise<Scan[]> {
+export async function scansOf(
+  connection: DuckDBConnection,
+  { sql, limit, hasNoConversions }: Statement,
+  standIns: StandIns,
+): Promise<Scan[]> {
   const plan = await planOf(connection, sql)
-  const stop: Stop = { counted: 'result', rows: limit + 1, rowsMin: limit + 1 }
-  if (plan !== null) return walk(plan, { below: 'projections', stop }, standIns)
+  if (hasNoConversions === true && (plan === null || mayConvert(plan, standIns)))
+    throw new SqlError('invalid', 'the statement may convert values')
+  if (plan !== null) return scansIn(plan, limit, standIns)
   const select = await asSelect(connection, sql)
   const isPivot = select.sql.length > sql.length
   if (!isPivot) await connection.prepare(sql)
@@ -110,7 +120,21 @@ export async function scansOf(connection: DuckDBConnection, sql: string, limit: 
   })
 }
 
-export async function planOf(connection: DuckDBConnection, sql: string, isOptimized = true): Promise<Operator | null> {
+/** A scan may cast the member that it extracts. */
+function mayConvert(plan: Operator, standIns: StandIns): boolean {
+  const castsIn = ({ function_data: data, column_indexes: indexes = [] }: Operator): boolean =>
+    indexes.some(index => {
+      const [path] = pathsIn(index, standIns.get(data?.table ?? '') ?? [])
+      return index.index_type !== 'FULL_READ' && path !== undefined && valueOf(index, path) === null
+    })
+  return conversionsIn(plan, () => false).length > 0 || (operatorsIn(plan) as Generator<Operator>).some(castsIn)
+}
+
+export function scansIn(plan: Operator, limit: number, standIns: StandIns): Scan[] {
+  return walk(plan, { below: 'projections', stop: { counted: 'result', rows: limit + 1, rowsMin: limit + 1 } }, standIns)
+}
+
+export async function planOf(connection: DuckDBConnection, sql: string): Promise<Operator | null> {
   const settings = await connection.runAndReadAll(
     `SELECT current_setting('disabled_optimizers'), string_agg(name, ',') FROM duckdb_optimizers() WHERE name NOT IN string_split($1, ' ')`,
     [OPTIMIZERS],
@@ -118,8 +142,14 @@ export async function planOf(connection: DuckDBConnection, sql: string, isOptimi
   const [usual, others] = settings.getRows()[0] as [string, string]
   // Without the verification, DuckDB 2.0.0 leaves stale types in the plan, and then fails to serialize it.
   await connection.run(`SET disabled_optimizers = '${others}'; SET debug_verify_column_bindings = true`)
-  const serialized = await connection.runAndReadAll(`SELECT json_serialize_plan($1::VARCHAR, optimize := ${isOptimized})`, [sql])
+  const plan = await serializedPlan(connection, sql, true)
   await connection.run(`SET disabled_optimizers = '${usual}'; SET debug_verify_column_bindings = false`)
+  return plan
+}
+
+/** Returns null if the statement does not bind, or has no single plan. */
+export async function serializedPlan(connection: DuckDBConnection, sql: string, isOptimized: boolean): Promise<Operator | null> {
+  const serialized = await connection.runAndReadAll(`SELECT json_serialize_plan($1::VARCHAR, optimize := ${isOptimized})`, [sql])
   const text = (serialized.value(0, 0) as string).replace(TOKEN, token => (token.startsWith('"') ? token : `"${token}"`))
   const { plans = [] } = JSON.parse(text) as { plans?: Operator[] }
   return plans[0] ?? null

@@ -4,13 +4,15 @@
  */
 import { mkdirSync } from 'node:fs'
 import type { DuckDBConnection } from '@duckdb/node-api'
+import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.ts'
 import { dataPath, printedMessage } from '../../calls.ts'
-import type { Calls, EarlyStop, MountedFile, MountedTable, Selected } from '../../calls.ts'
-import { identifier } from '../../sql-text.ts'
+import type { Calls, MountedFile, MountedTable, Plan, Selected, Uses } from '../../calls.ts'
+import { identifier, typeText } from '../../sql-text.ts'
 import { duckdb } from '../duckdb.ts'
 import { columnsOf, mount, readsMessages, showParts, showStandIn, standInOf, unreadColumnOf } from '../mount.ts'
-import { always, despiteNulls } from './conditions.ts'
-import type { Condition } from './conditions.ts'
+import { planOver, showNulls } from '../plans/stand-ins.ts'
+import { always, despiteNulls, typeAt, withPaths } from './conditions.ts'
+import type { Condition, FieldPath } from './conditions.ts'
 import { LocalFiles } from './local-files.ts'
 import type { Supply } from './local-files.ts'
 import type { Messages } from './messages.ts'
@@ -20,15 +22,18 @@ import { Selection } from './selection.ts'
 import type { Chosen, Need } from './selection.ts'
 
 type Statement = Parameters<Calls['select']>[0]
+type View = Parameters<Calls['plan']>[0]['views'][number]
 
 interface Mounted {
   readonly table: MountedTable & { readonly files: MountedFile[] }
   readonly local: LocalFiles
+  /** What the user's statement needs of the table, by its plan over the plain columns. The checks in its views would hide that. */
+  planned?: Pick<Need, 'condition' | 'stop'> | undefined
   /**
    * The rows that the user's last statement *covered*: those that can match its filters, up to where its LIMIT was met. Statements with the
    * scope `covered` read only these.
    */
-  cover?: Pick<Need, 'condition' | 'within'>
+  cover?: Pick<Need, 'condition' | 'within'> | undefined
 }
 
 interface Reading {
@@ -73,7 +78,7 @@ export class Tables {
     if (this.#mounted.length === 0) return await run()
     for (const whole = new Set<Mounted>(); ;) {
       try {
-        return await this.#inTransaction(statement, run, whole)
+        return await this.#rolledBack(() => this.#inTransaction(statement, run, whole))
       } catch (error) {
         // The run has read a column that was not fetched: there was no query plan to find the columns in, or DuckDB has kept a column that
         // the result does not depend on. Retry with all columns of that table.
@@ -84,39 +89,54 @@ export class Tables {
     }
   }
 
-  async earlyStopOf(sql: string): Promise<EarlyStop | null> {
+  async plan(input: Parameters<Calls['plan']>[0]): Promise<Plan> {
+    for (const mounted of this.#mounted) mounted.planned = mounted.cover = undefined
+    const { plan, scans } = await this.#rolledBack(() => planOver(this.#connection, input))
+    for (const mounted of scans === null ? [] : this.#mounted) {
+      const own = input.views.flatMap(({ table, follows }, at) =>
+        table === identifier(mounted.table.id) ? scans![at]!.map(scan => scanOfTable(scan, mounted.table, follows)) : [],
+      )
+      if (own.length === 0) continue
+      mounted.cover = { condition: { kind: 'or', parts: own.map(({ condition }) => condition) } }
+      mounted.planned = { ...mounted.cover, stop: own.length === 1 ? own[0]!.stop : null }
+    }
+    return plan
+  }
+
+  uses(input: Parameters<Calls['uses']>[0]): Promise<Uses | null> {
+    return this.#rolledBack(async () => {
+      await showNulls(this.#connection, input.views)
+      return await (await import('../plans/variant-uses.ts')).usesOf(this.#connection, input)
+    })
+  }
+
+  async #rolledBack<T>(work: () => Promise<T>): Promise<T> {
     await this.#connection.run('BEGIN')
     try {
-      const scans = await this.#scansOf({ sql, limit: 2 ** 40 })
-      const stop = scans.length === 1 ? scans[0]!.stop : null
-      return stop && { resultRows: stop.counted === 'result' && stop.order === undefined ? stop.rows : null }
+      return await work()
     } finally {
       await this.#connection.run('ROLLBACK')
     }
   }
 
   /** Call it in a transaction, since it points the views at their stand-ins. */
-  async #scansOf({ sql, limit }: Pick<Statement, 'sql' | 'limit'>): Promise<readonly Scan[]> {
+  async #scansOf(statement: Statement): Promise<readonly Scan[]> {
     for (const { table } of this.#mounted) await showStandIn(this.#connection, table)
     const standIns = new Map(this.#mounted.map(({ table }) => [standInOf(table), columnsOf(table)]))
-    return await scansOf(this.#connection, sql, limit, standIns)
+    return await scansOf(this.#connection, statement, standIns)
   }
 
-  /** Runs the statement in a transaction that is rolled back. Of the tables in `whole`, all columns are fetched. */
+  /** Of the tables in `whole`, all columns are fetched. */
   async #inTransaction<T extends Selected>(statement: Statement, run: () => Promise<T>, whole: ReadonlySet<Mounted>): Promise<T> {
-    const connection = this.#connection
-    await connection.run('BEGIN')
+    const scans = await this.#scansOf(statement)
+    const readings = this.#mounted.map((mounted): Reading => {
+      const need = needOf(mounted, scans, statement, whole.has(mounted))
+      return { mounted, selection: new Selection(mounted.table, need, mounted.local, this.#supply) }
+    })
     try {
-      const scans = await this.#scansOf(statement)
-      const readings = this.#mounted.map((mounted): Reading => {
-        const need = needOf(mounted, scans, statement, whole.has(mounted))
-        return { mounted, selection: new Selection(mounted.table, need, mounted.local, this.#supply) }
-      })
-      const result = await this.#inRounds(readings, run)
-      if (statement.scope === 'query') for (const reading of readings) reading.mounted.cover = coverOf(reading)
-      return result
+      return await this.#inRounds(readings, run)
     } finally {
-      await connection.run('ROLLBACK')
+      for (const reading of readings) if (statement.scope === 'query' && reading.chosen) reading.mounted.cover = coverOf(reading)
     }
   }
 
@@ -154,13 +174,37 @@ export class Tables {
   }
 }
 
-function needOf({ table, cover }: Mounted, scans: readonly Scan[], { scope }: Statement, hasAllColumns: boolean): Need {
+/** Returns what a scan of a view needs of its table. A null in a column of the messages may stand for any value of its field. */
+function scanOfTable({ condition, stop }: Scan, table: MountedTable, follows: View['follows']): Pick<Scan, 'condition' | 'stop'> {
+  const isFixed = ({ name }: DeltaField): boolean => table.fixedColumns.includes(name)
+  const pathOf = (path: FieldPath): FieldPath | null => {
+    if (follows === 'nothing' || path[0]!.name === 'value' || (follows === 'records' && !isFixed(path[0]!))) return null
+    const own: DeltaField[] = []
+    for (const { name } of path) {
+      const type = own.at(-1)?.type ?? { kind: 'struct', fields: table.fields }
+      const field = type.kind === 'struct' ? type.fields.find(one => one.name === name) : undefined
+      if (field === undefined) return null
+      own.push(field)
+    }
+    return typeText(typeAt(own)) === typeText(typeAt(path)) ? own : null
+  }
+  const path = stop?.order && isFixed(stop.order.path[0]!) ? pathOf(stop.order.path) : null
+  const mayStop = follows !== 'nothing' && stop?.counted === 'result' && (stop.order === undefined || path !== null)
+  return {
+    condition: despiteNulls(withPaths(condition, pathOf), column => !isFixed(column)),
+    stop: mayStop ? { ...stop, order: stop.order && { ...stop.order, path: path! } } : null,
+  }
+}
+
+function needOf({ table, planned, cover }: Mounted, scans: readonly Scan[], { scope }: Statement, hasAllColumns: boolean): Need {
   const all = columnsOf(table).map(field => [field])
   const own = scans.filter(scan => scan.table === standInOf(table))
   const paths = own.flatMap(scan => scan.paths)
   const condition: Condition = { kind: 'or', parts: own.map(scan => scan.condition) }
   const more = hasAllColumns ? all : readsMessages({ paths }) ? table.fields.map(field => [field]) : []
   const need = { paths: [...more, ...paths], condition, stop: own.length === 1 ? own[0]!.stop : null }
+  if (scope === 'query' && planned !== undefined)
+    return { ...need, condition: { kind: 'and', parts: [condition, planned.condition] }, stop: need.stop ?? planned.stop }
   if (scope !== 'covered' || cover === undefined) return need
   return { ...need, condition: { kind: 'and', parts: [condition, cover.condition] }, within: cover.within }
 }
