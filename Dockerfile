@@ -2,8 +2,8 @@
 #
 # Bayou as a small image that runs without privileges on a read-only root file system.
 #
-#   docker build -t bayou:0.11.0 .
-#   docker run --rm --read-only -v /tmp -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -v bayou-data:/var/lib/bayou bayou:0.11.0 --http-api write
+#   docker build -t bayou:0.12.0 .
+#   docker run --rm --read-only -v /tmp -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -v bayou-data:/var/lib/bayou bayou:0.12.0 --http-api write
 #
 # `--http-api write` lets the console show and change records without a password, so the ports are published to this machine only.
 # On S3 nothing is kept on a disk: pass --store s3://bucket/prefix and the AWS variables, and leave bayou-data out. /tmp is for SQL.
@@ -26,7 +26,7 @@ COPY package.json package-lock.json .npmrc ./
 RUN npm ci --omit=dev --ignore-scripts && rm -rf node_modules/.bin
 
 FROM $BASE
-LABEL org.opencontainers.image.title=bayou org.opencontainers.image.version=0.11.0 org.opencontainers.image.licenses=Apache-2.0
+LABEL org.opencontainers.image.title=bayou org.opencontainers.image.version=0.12.0 org.opencontainers.image.licenses=Apache-2.0
 # The allocator: see bin/bayou.js.
 ENV NODE_ENV=production MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=4194304
 # Neither is needed to run, and less is there to be attacked.

@@ -24,7 +24,7 @@ services:
 
   bayou:
     build: .
-    image: bayou:0.11.0
+    image: bayou:0.12.0
     pull_policy: build
     read_only: true
     # For SQL.

@@ -9,7 +9,7 @@ import type { TableLayout } from '../table-layout.ts'
 import type { TopicId, Uuid } from '../types.ts'
 import type { AddFile, Commit, Metadata, Protocol } from './actions.ts'
 
-export const engineInfo = 'bayou/0.11.0'
+export const engineInfo = 'bayou/0.12.0'
 
 /** Reader 1 and writer 2, which every Delta implementation supports. */
 export const tableProtocol: Protocol = { minReaderVersion: 1, minWriterVersion: 2 }
