@@ -3,6 +3,7 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import type { Calls, Plan, ViewShape } from '../../calls.ts'
 import { identifier, typeText } from '../../sql-text.ts'
 import type { Condition } from '../scan/conditions.ts'
+import { resultColumnsOf } from '../result-columns.ts'
 import { planOf, scansIn, serializedPlan } from '../scan/plan.ts'
 import type { Scan } from '../scan/plan.ts'
 import { syntaxOf } from '../syntax.ts'
@@ -30,7 +31,7 @@ export async function planOver(
   const isPivot = Buffer.byteLength(syntax.select) > Buffer.byteLength(sql)
   const plan = await planOf(connection, syntax.select)
   if (plan === null) {
-    if (!isPivot) await connection.prepare(sql)
+    if (!isPivot) await resultColumnsOf(connection, sql)
     const reads = views.map(({ columns }) => ({ paths: columns.map(({ name }) => [name]), compared: [] }))
     return { plan: { reads, conversions: [] }, scans: null }
   }

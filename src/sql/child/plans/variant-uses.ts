@@ -7,6 +7,7 @@ import type { Calls, Use, Uses } from '../../calls.ts'
 import { edited } from '../../edits.ts'
 import { typeOf } from '../derive/bound-plan.ts'
 import { serializedPlan } from '../scan/plan.ts'
+import { resultColumnsOf } from '../result-columns.ts'
 import { syntaxOf } from '../syntax.ts'
 import { conversionsIn } from './conversions.ts'
 import { argumentsOf, hasType, isJson, isJsonFunction, isNumber, nameOf, operandsOf, operatorsIn, writtenCastsIn } from './expressions.ts'
@@ -33,10 +34,8 @@ export async function usesOf(connection: DuckDBConnection, { sql, names }: Param
   const operands = names.length === 0 ? [] : operandsWith(await syntaxOf(connection, sql), names)
   const found = (operands.length > 0 ? await usesAt(connection, sql, operands) : null) ?? (await usesAt(connection, sql, []))
   if (found === null) return null
-  const prepared = await connection.prepare(sql)
-  const indexes = Array.from({ length: prepared.columnCount }, (_, index) => index)
-  const isShown = indexes.some(index => /\bVARIANT\b/.test(prepared.columnType(index).toString()))
-  return { ...found, isShown, columnNames: indexes.map(index => prepared.columnName(index)) }
+  const columns = await resultColumnsOf(connection, sql)
+  return { ...found, isShown: columns.some(({ type }) => /\bVARIANT\b/.test(type)), columnNames: columns.map(({ name }) => name) }
 }
 
 /** A reference to a column has no place in the plan, so each operand is put into a `coalesce`, which has one. */

@@ -9,6 +9,7 @@ import { SqlError } from '../../errors.ts'
 import { conversionsIn } from '../plans/conversions.ts'
 import { operatorsIn } from '../plans/expressions.ts'
 import { asSelect } from '../as-select.ts'
+import { resultColumnsOf } from '../result-columns.ts'
 import { always, kindOf, typeAt } from './conditions.ts'
 import type { Condition, FieldPath } from './conditions.ts'
 import { conditionOf, conditionOfFilter, isType, pathOf } from './plan-filters.ts'
@@ -109,7 +110,7 @@ export async function scansOf(
   if (plan !== null) return scansIn(plan, limit, standIns)
   const select = await asSelect(connection, sql)
   const isPivot = select.sql.length > sql.length
-  if (!isPivot) await connection.prepare(sql)
+  if (!isPivot) await resultColumnsOf(connection, sql)
   // A PIVOT first reads the values that become its columns, without the filters around it. So the plan of a similar SELECT tells only which
   // columns are read, not which rows.
   const similar = isPivot ? await planOf(connection, select.sql) : null
