@@ -17,11 +17,12 @@ test('JSON in a topic of bytes', async t => {
     Array.from({ length: 1000 }, (_, ride) => ({ ride, fare: 1 })),
     bytes,
   )
-  await send(
-    api,
-    'rides',
-    Array.from({ length: 100 }, () => ({ ride: 1000, fare: 1 })),
-  )
+  for (let count = 0; count < 2; count++)
+    await send(
+      api,
+      'rides',
+      Array.from({ length: 1000 }, () => ({ ride: 1000, fare: 1 })),
+    )
   await rows('SELECT count(*) FROM rides')
   await send(api, 'rides', [{ ride: 1001, fare: 1.5, tip: 2 }])
 
@@ -49,16 +50,15 @@ test('JSON in a topic of bytes', async t => {
     assert.deepEqual(await rows(sql), [[1002.5]])
   })
 
-  await t.test('an empty object is one of a struct, and values of different kinds are JSON', async () => {
+  await t.test('an empty object is one of a struct, and values of different kinds are all there', async () => {
     const messages = [
       { bike: {}, stops: [], mixed: {}, none: {} },
       { bike: { model: '{}' }, stops: [{}, { dock: 1 }], mixed: 1 },
     ]
     await create(api, 'shapes', messages, bytes)
-    const types = ['bike', 'stops', 'mixed', 'none'].map(name => `typeof(${name})`).join(', ')
-    assert.deepEqual(await rows(`SELECT ${types} FROM shapes LIMIT 1`), [
-      ['STRUCT(model VARCHAR)', 'STRUCT(dock BIGINT)[]', 'JSON', 'JSON'],
-    ])
+    const types = ['bike', 'stops', 'none'].map(name => `typeof(${name})`).join(', ')
+    assert.deepEqual(await rows(`SELECT ${types} FROM shapes LIMIT 1`), [['STRUCT(model VARCHAR)', 'STRUCT(dock BIGINT)[]', 'JSON']])
+    assert.deepEqual(await rows('SELECT mixed FROM shapes ORDER BY "offset"'), [['{}'], [1]])
   })
 
   await t.test('an object that was empty, or lacked the named member, gets the types of later rows', async () => {
@@ -77,12 +77,12 @@ test('JSON in a topic of bytes', async t => {
   })
 
   await t.test('the names and kinds in deleted rows are forgotten', async () => {
-    const typeOf = async (name: string) => (await rows(`SELECT any_value(typeof(${name})) FROM likes`))[0]![0]
+    const typeOf = async (name: string) => (await rows(`SELECT any_value(typeof(${name})), count(${name}) FROM likes`))[0]![0]
     const types = async () => [await typeOf('users'), await typeOf('n')]
     await create(api, 'likes', [{ users: { alice: 1 }, n: 'none' }], bytes)
     await types()
     await send(api, 'likes', [{ users: { bob: 1 }, n: 1 }])
-    assert.deepEqual(await types(), ['STRUCT(alice BIGINT, bob BIGINT)', 'JSON'])
+    assert.deepEqual(await types(), ['STRUCT(alice BIGINT, bob BIGINT)', 'VARCHAR'])
     await api.call('DELETE /topics/:topic/records', { topic: 'likes', before: 1 })
     await patiently('the deletion', async () => (await api.call('GET /topics/:topic/table', { topic: 'likes' })).rows === 1 || null)
     assert.deepEqual(await types(), ['STRUCT(bob BIGINT)', 'BIGINT'])

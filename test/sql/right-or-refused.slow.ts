@@ -485,3 +485,15 @@ test('a current-state table that is behind by more than one step is waited for',
     await expect('SELECT count(*) FROM current.burst', [burst * 40])
   }
 })
+
+test('an alias does not hide a field without a column', async () => {
+  await create('members', ['{"id":1,"email":"a"}', '{"id":2,"email":"b"}'])
+  await create('blocked', ['{"id":7,"email":"b"}'], { 'bayou.value.format': 'bytes' })
+  await expect('SELECT lower(email) AS email FROM members WHERE email IN (SELECT email FROM blocked)', ['b'])
+  await expect('SELECT "offset" AS id FROM blocked WHERE id = 7', [0])
+})
+
+test('a text that is only tested for being a number stays a text elsewhere', async () => {
+  await create('zips', ['{"zip":"00501"}', '{"zip":"99999"}', '{"zip":"1000"}'])
+  await expect('SELECT min(zip), max(zip) FROM zips WHERE zip <> 0', ['00501', '99999'])
+})

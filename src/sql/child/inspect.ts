@@ -65,15 +65,18 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
 
 function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'> {
   const [names, unsure, record, texts] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
-  const [bare, aliases, tables] = [new Set<string>(), new Set<string>(), new Set<string>()]
+  const [bare, sortKeys, aliases, tables] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
   let [hasPattern, isSummary] = [false, false]
   walk(statement, (node, above) => {
     const { column_names: parts = [], alias } = node
     const listed = [node['using_columns'], node['exclude_list'], node['groups'], node['column'], node['key']].flat()
     for (const name of [...parts, ...listed]) if (typeof name === 'string') names.add(name)
-    const text = stringOf(node)
+    // The keys of a struct may become those of JSON.
+    const text = stringOf(node) ?? (typeof node['name'] === 'string' ? node['name'] : undefined)
     if (text !== undefined) (/^(STRUCT|ARRAY)_EXTRACT$/.test(String(above.at(-1)?.type)) ? names : texts).add(text)
-    if (parts.length === 1) (above.some(outer => 'subquery' in outer) ? unsure : bare).add(parts[0]!)
+    // Only a key of ORDER BY prefers an alias to a column.
+    const isSortKey = above.at(-2)?.type === 'ORDER_MODIFIER' && 'modifiers' in above.at(-3)!
+    if (parts.length === 1) (isSortKey ? sortKeys : above.some(outer => 'subquery' in outer) ? unsure : bare).add(parts[0]!)
     if (parts.length > 1 && folded(parts[0]!) === recordAlias) record.add(folded(parts[1]!))
     if (parts.length > 0 && functionOf(above.at(-2) ?? {}) === 'decode') record.add(folded(parts.at(-1)!))
     if (node.type === 'BASE_TABLE') tables.add(folded(alias ?? node.qualified_name!.path!.at(-1)!))
@@ -82,9 +85,16 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
     isSummary ||= node['show_type'] === 'SUMMARY'
   })
   const isTaken = (name: string): boolean => SESSION_NAMES.includes(folded(name)) || tables.has(folded(name))
+  const isAlias = (name: string): boolean => aliases.has(folded(name))
   return {
     names: [...names],
-    unsureNames: [...new Set([...unsure, ...bare.values().filter(isTaken)])].filter(name => !aliases.has(folded(name))),
+    unsureNames: [
+      ...new Set([
+        ...unsure,
+        ...bare.values().filter(name => isTaken(name) || isAlias(name)),
+        ...sortKeys.values().filter(name => isTaken(name) && !isAlias(name)),
+      ]),
+    ],
     recordNames: [...record],
     texts: [...texts],
     hasPattern,

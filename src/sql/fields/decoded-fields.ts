@@ -9,9 +9,11 @@ import type { Scope } from '../calls.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier } from '../sql-text.ts'
 import { typedField, typedValue } from '../sql-types.ts'
-import { isKeyStruct, isOwnName, keyOfFields, messageColumns, valueAt } from './columns.ts'
+import { fieldsOf } from '../tables.ts'
+import { isKeyStruct, isOwnName, keyOfFields, leavesOf, messageColumns, valueAt } from './columns.ts'
 import type { Column, ColumnPlace } from './columns.ts'
 import { decodeRows, decodedId, rowId } from './decoded-rows.ts'
+import type { DecodedRows } from './decoded-rows.ts'
 import { joinedColumns } from './further-columns.ts'
 import type { FurtherColumns } from './further-columns.ts'
 import { bytesColumn, fieldsUnder, headerColumn } from './topic-view.ts'
@@ -36,6 +38,9 @@ export interface DecodedFields extends FurtherColumns, Pick<Decoding, 'scope' | 
   /** Why some messages could not be read, unless they are malformed. */
   readonly unread: readonly AsBytesReason[]
 }
+
+/** The further columns of the first attempt. An object with ids as keys would take any number, and becomes JSON when it meets the limit. */
+const FIRST_COLUMNS = 800
 
 /** SQL conditions for the rows that have been decoded, and for those of them whose columns do not reproduce the message. */
 export const [isDecoded, isStillBytes] = [`${identifier('bayou decoded')} IS NOT NULL`, identifier('bayou decoded')]
@@ -71,15 +76,20 @@ export async function decodedFieldsOf(
   const { topic, values, roots, table } = view
   const from = `(SELECT ${rowId} AS id, ${bytesColumn} AS bytes, ${headerColumn} AS header FROM ${stored} WHERE octet_length(${bytesColumn}) > 0)`
   const hasFormat = values !== undefined && values.format !== 'bytes'
-  const config = { ...(hasFormat ? values : view.auto), columnsMax: declaredColumnsMax }
+  const config = hasFormat ? values : view.auto
   // On a topic of bytes, `payload` is a field like any other.
   const keepsEnvelopes = config.format === 'auto' && (hasFormat || !paths?.some(([name]) => /^(payload|schema)$/i.test(name!)))
-  const decoded = await decodeRows(
-    job,
-    { from, limit, scope, picked: paths === null ? undefined : { paths, keepsEnvelopes }, watched },
-    { topic, config, table: before ?? (hasFormat || messageColumns(table.fields).length > 0 ? (table.state?.metadata ?? null) : null) },
-    services,
-  )
+  const metadata = before ?? (hasFormat || messageColumns(table.fields).length > 0 ? (table.state?.metadata ?? null) : null)
+  const decodeWith = (columnsMax: number): Promise<DecodedRows> =>
+    decodeRows(
+      job,
+      { from, limit, scope, picked: paths === null ? undefined : { paths, keepsEnvelopes }, watched },
+      { topic, config: { ...config, columnsMax }, table: metadata },
+      services,
+    )
+  const known = metadata === null ? 0 : leavesOf(messageColumns(fieldsOf(metadata))).length
+  const first = await decodeWith(Math.min(known + FIRST_COLUMNS, declaredColumnsMax))
+  const decoded = first.missed.some(({ reason }) => reason === 'limit') ? await decodeWith(declaredColumnsMax) : first
   const all = joinedColumns([], fieldsUnder(roots.toReversed(), decoded.fields))
   const isOfRecord = (field: (typeof all)[number]): boolean => view.hasRecords && (isOwnName(field.name) || isKeyStruct(field))
   const shown = all.filter(field => !isOfRecord(field) && view.dropped?.has(field.name) !== true)

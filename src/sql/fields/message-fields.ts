@@ -345,9 +345,9 @@ export class MessageFields {
 
   /** A malformed message has no fields, unless it has their names. An erasure cannot rely on that, and needs a condition on `value` too. */
   #malformedGaps(field: Field, name: string, isNull: string): ValueGap[] {
-    const { isErasure, names } = this.#statement
+    const { isErasure, inspection } = this.#statement
     const files = this.lacking.withMalformed
-    if (files === null || (isErasure && names.has('value'))) return []
+    if (files === null || (isErasure && inspection.recordNames.includes('value'))) return []
     const schemas = this.#view.columns.some(one => one.name === schemaColumn) ? [`${rowAlias}.${valueAt([schemaColumn, 'id'])}`] : []
     const hasNoSchema = [...schemas, ...(this.#decoded ? [decodedSchema] : [])].map(id => ` AND ${id} IS NULL`).join('')
     const keys = new Set(

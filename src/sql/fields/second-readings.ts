@@ -222,7 +222,8 @@ export class SecondReadings {
     if (isNumber && !has('word')) return false
     const isText = field.parts.length === 1 && !isNumber && !has('member')
     // DuckDB may take a VARIANT for a number where it has a function for texts too.
-    const isComputed = has('equality', 'order') || (has('number') && (!isText || (await this.usesOf([], { anyTyped })) === null))
+    const isNumbers = has('order') || (has('number') && (!isText || (await this.usesOf([], { anyTyped })) === null))
+    const isComputed = isNumbers || has('equality')
     // A text column has objects as JSON, and a JSON function fails at its other texts.
     const isParsed = has('json') && scalarTypesOf(field)[0] === 'VARCHAR'
     if (isText && !isComputed && !(isParsed && hasFailed)) {
@@ -234,7 +235,7 @@ export class SecondReadings {
       const isPlaced = use.spans.length > 0
       return use.kind === 'json'
         ? isParsed && isPlaced
-        : isComputed && (/^(equality|order|number|value)$/.test(use.kind) || (use.kind === 'sort' && isPlaced))
+        : use.kind === 'equality' || (isNumbers && (/^(order|number|value)$/.test(use.kind) || (use.kind === 'sort' && isPlaced)))
     }
     const open = uses.filter(use => isOpen(use, found))
     this.#tried.set(
