@@ -123,9 +123,10 @@ export async function alterResource(asked: Resource, alteration: Alteration, opt
       kind === 'group' ? 'Default group resources are not allowed.' : "Subscription name can't be empty",
     )
   }
+  const namesRetention = asked.configs.some(({ name }) => name === 'retention.ms' || name === 'retention.bytes')
   const outcome =
     kind === undefined
-      ? await broker.topics.alterConfigs(resourceName, alteration, { ...options, freesSpace: true })
+      ? await broker.topics.alterConfigs(resourceName, alteration, { ...options, freesSpace: true, namesRetention })
       : await broker.resourceConfigs.alter(kind, resourceName, alteration, options)
   return outcome.kind === 'ok' ? { errorMessage: null, resourceType, resourceName } : failed(outcome.code, outcome.message)
 }

@@ -44,6 +44,8 @@ export interface ChangeOptions {
   readonly isByUse?: true
   /** Set if a user alters the configs of a topic. In a full store, the files that have expired by them are then deleted at once. */
   readonly freesSpace?: true
+  /** Whether that user has named a limit of the retention. Its value may be the same as before, because users repeat such a request. */
+  readonly namesRetention?: boolean
   /** The principal that asks for the change. */
   readonly owner?: Owner
 }

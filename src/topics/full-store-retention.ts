@@ -14,7 +14,7 @@ import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { isOwnDataFile, lanesPrefix } from '../../storage/paths.ts'
-import { retentionLimits } from '../../storage/retention-rule.ts'
+import { lossBetween, retentionLimits } from '../../storage/retention-rule.ts'
 import { atOnce } from '../../storage/tasks/at-once.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -40,18 +40,26 @@ const DELETIONS_AT_ONCE = 16
 /** How long a request waits for its journal entry once the files are deleted. */
 const RECORD_WAIT_MS = 5000
 
+export function keepsNoMore(altered: TopicRecord, before: TopicRecord, config: Config): boolean {
+  return lossBetween(logConfigOfTopic(altered, config), logConfigOfTopic(before, config)) === null
+}
+
 /**
- * Deletes the files that have expired by the configs of `topic`, and those that its table has removed. `record` writes these configs to the journal whenever there is space, and
+ * Deletes the files that have expired by the configs of `topic`. `record` writes these configs to the journal whenever there is space, and
  * tells whether it did. Returns null if the store is not full, or nothing has expired.
+ *
+ * If the retention `isShortened`, it also deletes the files that the table has removed, and old segments. Otherwise they stay,
+ * because they may be the last copies of records that the user wants back.
  */
 export async function expireInFullStore(
   topic: TopicRecord,
+  isShortened: boolean,
   record: () => Promise<boolean>,
   parts: FullStoreParts,
 ): Promise<'recorded' | TopicError | null> {
   const { store, env, log } = parts
   try {
-    const keys = await expiredKeys(topic, parts)
+    const keys = await expiredKeys(topic, isShortened, parts)
     if (keys.length === 0) return null
     log.warn({ topic: topic.name, files: keys.length }, 'the store is full, so expired files are deleted before their table is changed')
     const unrecorded = (err?: unknown): false => {
@@ -63,7 +71,7 @@ export async function expireInFullStore(
       await bucketOf(store)?.deleteVersions(key)
       await store.delete([key])
     })
-    await deleteOldSegments(store)
+    if (isShortened) await deleteOldSegments(store)
     if ((await withTimeout(env.clock, RECORD_WAIT_MS, recorded)) === true) return 'recorded'
     return topicError(
       KafkaError.REQUEST_TIMED_OUT,
@@ -77,19 +85,25 @@ export async function expireInFullStore(
   }
 }
 
-async function expiredKeys(topic: TopicRecord, { store, checkpoints, config, env: { clock }, isFull }: FullStoreParts): Promise<string[]> {
+async function expiredKeys(
+  topic: TopicRecord,
+  isShortened: boolean,
+  { store, checkpoints, config, env: { clock }, isFull }: FullStoreParts,
+): Promise<string[]> {
   // A full store may have kept a changed setting from the record of the topic, so only the topic's own limits count.
   const rule = logConfigOfTopic({ ...topic, inherited: { ...topic.inherited, 'retention.ms': '-1', 'retention.bytes': '-1' } }, config)
   if (!inherits(topic) || isMirror(topic) || retentionLimits(rule, clock.now()) === null || !(await isFull())) return []
   const { location } = topic
   const { snapshot, checkpointVersion } = await loadTable(store, clock, location, checkpoints, withoutColumnStats)
   if (!isTableOf(snapshot.metadata, topic.id) || snapshot.misleadsReaders) return []
+  const expired = expiredFiles(snapshot, rule, clock.now()).map(({ key }) => `${location}/${key}`)
+  if (!isShortened) return expired
   // Merges and earlier retention checks have removed files that a vacuum would delete only later.
   const log = await readLogBytes(store, location, checkpointVersion, snapshot.version, checkpoints)
   const answer = await checkpoints.run({ kind: 'expired', log, removedBeforeMs: clock.now() })
   const removed =
     answer.kind === 'expired' ? answer.paths.filter(path => isOwnDataFile(path) && snapshot.fileByKey(path) === undefined) : []
-  return [...expiredFiles(snapshot, rule, clock.now()).map(({ key }) => key), ...removed].map(key => `${location}/${key}`)
+  return [...expired, ...removed.map(path => `${location}/${path}`)]
 }
 
 /** A versioned bucket keeps each record once more in a deleted segment, which may take more space than the tables. Throws StoreError. */

@@ -170,3 +170,27 @@ test('a shorter retention frees a full store, and no other change deletes anythi
   await write('other')
   assert.equal((await readFrom(client, topic('other'))).length, 2)
 })
+
+test('on a full store, only a shorter retention deletes the files that a table keeps for time travel', async t => {
+  const { store, write, shard, topic, connect } = await scene(t)
+  const client = await connect()
+  const alter = (name: string, value: string) => alterTopic(client, { name: 't' }, name, value)
+  const files = async () => (await store.list(`${topic('t').location}/data/`)).length
+  await write('t')
+  await alter('retention.ms', '1')
+  const { table } = await shard('t')
+  await eventually('the table without the file', () => table.snapshot.bytes === 0)
+  await alter('retention.ms', String(DAY_MS))
+  store.isFull = true
+  await assert.rejects(alter('retention.ms', String(2 * DAY_MS)), /The object store is full/)
+  await assert.rejects(alter('max.message.bytes', '2000000'), /The object store is full/)
+  assert.equal(await files(), 1)
+
+  await eventually('the change', () =>
+    alter('retention.ms', String(DAY_MS)).then(
+      () => true,
+      () => false,
+    ),
+  )
+  assert.equal(await files(), 0)
+})
