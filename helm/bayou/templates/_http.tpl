@@ -28,7 +28,9 @@
 {{- $auth := include "bayou.setting" (list . "http.auth") -}}
 {{- $protocol := .Values.listeners.kafka.protocol -}}
 {{- $isGuarded := or (has $auth (list "basic" "bearer")) (and (has $auth (list "" "auto")) (hasPrefix "SASL" $protocol)) -}}
-{{- if and (not $isGuarded) (or .Values.networkPolicy.kafka (not (include "bayou.isKafkaOpen" .))) }}true{{ end -}}
+{{- $isRestricted := or .Values.networkPolicy.kafka (not (include "bayou.isKafkaOpen" .)) -}}
+{{- /* The sources of the HTTP port also get the ports of a mesh, which lead to the Kafka port too. */ -}}
+{{- if or (and $isRestricted (not $isGuarded)) (and .Values.networkPolicy.kafka .Values.networkPolicy.meshPorts) }}true{{ end -}}
 {{- end -}}
 
 {{/* The sources that may reach the HTTP port, as JSON. Any pod can take the labels of the operator's Prometheus, so they count only where that is harmless. */}}
@@ -49,7 +51,7 @@
 {{- if and .enabled (not .addsCredentialsElsewhere) (has $auth (list "basic" "bearer")) (not (or $isPublic .basicAuth .authorization)) -}}
 http.auth is {{ $auth }}, so Prometheus gets status 401 when it scrapes the brokers. Set serviceMonitor.{{ ternary "basicAuth" "authorization" (eq $auth "basic") }}, or http.metrics.public in config (docs/KUBERNETES.md).
 {{- else if and .enabled $.Values.networkPolicy.enabled (not (include "bayou.httpSources" $ | fromJsonArray)) -}}
-the network policy blocks the scrapes of the ServiceMonitor. The HTTP port needs no login, so the chart does not open it by itself: list the namespace of Prometheus in networkPolicy.http (docs/KUBERNETES.md).
+the network policy blocks the scrapes of the ServiceMonitor. The chart does not open the HTTP port by itself, because that would bypass a restriction of the Kafka port: list the namespace of Prometheus in networkPolicy.http (docs/KUBERNETES.md).
 {{- end -}}
 {{- end -}}
 {{- end -}}
