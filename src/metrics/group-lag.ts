@@ -41,7 +41,8 @@ export function watchGroupLag(registry: Registry, lags: GroupLags): void {
     const active = omitted.filter(({ isActive }) => isActive).length
     metrics.omitted.set({ state: 'active' }, active)
     metrics.omitted.set({ state: 'idle' }, omitted.length - active)
-    const otherRecords = omitted.reduce((sum, { records }) => sum + records, 0)
+    // The lag of abandoned groups grows for ever, and the sum has no cause that would excuse it from an alert.
+    const otherRecords = omitted.reduce((sum, { records, isAbandoned }) => (isAbandoned ? sum : sum + records), 0)
     if (omitted.length > 0) metrics.records.set({ group: OTHER, topic: OTHER }, otherRecords)
     // Long ids of different groups can have the same label. Their counts are added up, and the oldest lag is set last.
     for (const lag of shown.sort((a, b) => (a.seconds ?? 0) - (b.seconds ?? 0))) {
