@@ -497,3 +497,33 @@ test('a text that is only tested for being a number stays a text elsewhere', asy
   await create('zips', ['{"zip":"00501"}', '{"zip":"99999"}', '{"zip":"1000"}'])
   await expect('SELECT min(zip), max(zip) FROM zips WHERE zip <> 0', ['00501', '99999'])
 })
+
+test('a flag that some producers write as a number has all its values', async () => {
+  for (const format of ['auto', 'bytes']) {
+    const topic = `flags_${format}`
+    const messages = [1, 0, 1, true, false].map((active, n) => JSON.stringify({ n, active }))
+    await create(topic, messages, { 'bayou.value.format': format })
+    for (const [where, sum] of Object.entries({ 'active = true': 5, active: 5, 'active IS NOT TRUE': 5, 'active = 1': 2 }))
+      await expect(`SELECT sum(n)::INT FROM ${topic} WHERE ${where}`, [sum])
+    const preview = await api.call('POST /topics/:topic/erasures/preview', { topic, where: 'active = false' })
+    assert.equal(preview.records, 2)
+  }
+})
+
+test('a field of several types has the members of its messages, also if they have several types', async () => {
+  await create('twice', ['{"a":{"x":1}}', '{"a":{"x":"w"}}', '{"a":[1]}'])
+  await expect('SELECT a, to_json(a)::VARCHAR FROM twice ORDER BY "offset"', [{ x: 1 }, '{"x":1}'], [{ x: 'w' }, '{"x":"w"}'], [[1], '[1]'])
+})
+
+test('json_valid sees a text as it is, beside a JSON operator', async () => {
+  await create('notes', [JSON.stringify({ s: '{"k":1}' }), '{"s":"plain"}'])
+  await expect(`SELECT json_valid(s), s ->> 'k' FROM notes ORDER BY "offset"`, [true, '1'], [false, null])
+})
+
+test('a truncated message refuses no query, but an array of objects does', async () => {
+  await create('poisoned', ['{"id":1}', '{"id":2}', '{"id":9,"am'])
+  const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT max(id) FROM poisoned' })
+  assert.deepEqual([rows, warnings.length], [[[2]], 1])
+  await send('poisoned', '[{"id":3}]')
+  await refused(api.call('POST /sql', { sql: 'SELECT max(id) FROM poisoned' }), 422, 'INCOMPLETE', /no JSON object/)
+})

@@ -66,6 +66,12 @@ export function variantToNumber(variant: string, form: NumberForm, fail: string)
   return `CASE WHEN ${variant} IS NULL THEN NULL WHEN ${isOwn} THEN TRY_CAST(${variant} AS ${form.type}) WHEN ${isNested(variant)} THEN ${form.word ?? fail} ELSE ${ofText} END`
 }
 
+/** Some producers write 1 and 0, or the words in quotes. */
+export function variantToTruth(variant: string, fail: string): string {
+  const is = (texts: string): string => `lower(${variant}::VARCHAR) IN (${texts})`
+  return `CASE WHEN ${variant} IS NULL THEN NULL WHEN ${is("'true', '1', '1.0'")} THEN true WHEN ${is("'false', '0', '0.0'")} THEN false ELSE ${fail} END`
+}
+
 /** The names that `variant_typeof` has for the values that convert to a type. */
 const variantTypes: Readonly<Record<string, string>> = {
   VARCHAR: 'VARCHAR',

@@ -7,7 +7,6 @@ import type { Metadata } from '../../../storage/delta/actions.ts'
 import { newTable } from '../../../storage/delta/schema.ts'
 import type { Trial } from '../../../storage/flush/trial-typing.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
-import { idHeaders } from '../../../storage/values/schema/schema-ids.ts'
 import type { TypedValues, ValueOptions } from '../../../storage/values/value-encoder.ts'
 import { fileColumn, rowColumn } from '../calls.ts'
 import type { RowsToEncode, Scope } from '../calls.ts'
@@ -15,6 +14,7 @@ import type { Job } from '../job.ts'
 import { identifier, literal, typeText } from '../sql-text.ts'
 import { fieldsOf } from '../tables.ts'
 import type { ColumnPlace } from './columns.ts'
+import { idHeaderIn } from './topic-view.ts'
 import type { FieldServices } from './topic-view.ts'
 
 export interface DecodedRows extends Pick<TypedValues, 'asBytes' | 'missed'> {
@@ -28,10 +28,6 @@ export interface DecodedRows extends Pick<TypedValues, 'asBytes' | 'missed'> {
 /** SQL expressions that identify a row by its file and its position: for the row itself, and for the row that is decoded from it. */
 export const rowId = `(${fileColumn}::BIGINT * ${2 ** 32} + ${rowColumn})`
 export const decodedId = 'epoch_us("timestamp") // 1000'
-
-export function idHeaderIn(headers: string): string {
-  return `list_filter(${headers}, lambda header: header['key'] = ${literal(idHeaders.value.toString())})[-1]['value']`
-}
 
 export const idHeader = idHeaderIn('"headers"')
 

@@ -34,7 +34,7 @@ import type { LackingFiles } from './lacking-files.ts'
 import { parsedFieldsIn } from './parsed-fields.ts'
 import type { ParsedFields } from './parsed-fields.ts'
 import type { Statement } from './statement.ts'
-import { bytesColumn, cureOf, headerColumn, listText, rowsOfRecords, templateAlias } from './topic-view.ts'
+import { bytesColumn, cureOf, headerColumn, listText, rowAlias, rowsOfRecords, templateAlias } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 
 /** Which rows are searched for fields: the first that the statement is about, all of these, or all of the topic. */
@@ -46,8 +46,6 @@ export type ValueGap = RowGap & { readonly isInValue?: true }
 /** More than DuckDB evaluates at once. */
 const FIRST_ROWS = 2100
 const GUESSES_MAX = 64
-/** The alias of the rows in the SELECT of a view. */
-export const rowAlias = identifier('bayou row')
 const text = `decode(${bytesColumn}, 'replace')`
 const isObject = `${pickedMembers}(${bytesColumn}, '[]') IS NOT NULL`
 
@@ -343,7 +341,7 @@ export class MessageFields {
     ]
   }
 
-  /** A malformed message has no fields, unless it has their names. An erasure cannot rely on that, and needs a condition on `value` too. */
+  /** A malformed message has no fields, unless it is JSON with their names. An erasure cannot rely on that, and must search `value` too. */
   #malformedGaps(field: Field, name: string, isNull: string): ValueGap[] {
     const { isErasure, inspection } = this.#statement
     const files = this.lacking.withMalformed
@@ -355,7 +353,7 @@ export class MessageFields {
     )
     const hasName = isErasure
       ? `trim(${text}) <> 'null'`
-      : `regexp_matches(${text}, ${literal(`(?i)(^|\\W)(${[...keys].join('|')})["']?\\s*:\\s*\\S`)})`
+      : `regexp_matches(${text}, ${literal(`(?i)"(${[...keys].join('|')})"\\s*:`)}) AND json_valid(${text})`
     const when = `${files} AND ${templateAlias} IS NULL AND ${isNull} AND octet_length(${bytesColumn}) > 0${hasNoSchema} AND ${hasName} AND NOT (${isObject})`
     const advice = isErasure
       ? `Let the condition search the text of such messages too, as with OR contains(decode(value, 'replace'), 'alice@example.org').`

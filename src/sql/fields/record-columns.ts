@@ -8,11 +8,10 @@ import { folded, identifier, literal } from '../sql-text.ts'
 import { isOwnName, pathText, recordAlias } from './columns.ts'
 import { scalarTypesOf } from './field-tree.ts'
 import type { Gap, RowGap } from './gaps.ts'
-import { rowAlias } from './message-fields.ts'
 import { firstValueWords } from './repeated-fields.ts'
 import type { SecondReadings, ViewField } from './second-readings.ts'
 import type { Statement } from './statement.ts'
-import { bytesColumn, templateAlias } from './topic-view.ts'
+import { bytesColumn, rowAlias, templateAlias } from './topic-view.ts'
 import type { WholeView } from './whole-view.ts'
 
 /** Each takes a plan. */

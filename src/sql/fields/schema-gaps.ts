@@ -10,11 +10,10 @@ import type { Column } from './columns.ts'
 import { mayHaveFormerUnions, unionPairs } from './former-unions.ts'
 import type { ColumnPair } from './former-unions.ts'
 import type { RowGap } from './gaps.ts'
-import { rowAlias } from './message-fields.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { changesOf } from './schema-history.ts'
 import type { Statement } from './statement.ts'
-import { cureOf, inFiles, listText, schemaKeysIn, templateAlias } from './topic-view.ts'
+import { cureOf, inFiles, listText, rowAlias, schemaKeysIn, templateAlias } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 
 export interface SchemaGaps {

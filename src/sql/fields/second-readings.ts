@@ -147,7 +147,10 @@ export class SecondReadings {
   misfitOf(view: WholeView, field: Field, type = typeWanted(view, field)): Gap {
     const one = { view, field }
     const name = nameInMessages(field) + (this.#views.length > 1 ? ` of ${view.topic.topic}` : '')
-    const target = [type, ...scalarTypesOf(field)].some(isNumeric) ? 'DOUBLE' : type.replace('TIMESTAMP WITH TIME ZONE', 'TIMESTAMPTZ')
+    const target =
+      type !== 'BOOLEAN' && [type, ...scalarTypesOf(field)].some(isNumeric)
+        ? 'DOUBLE'
+        : type.replace('TIMESTAMP WITH TIME ZONE', 'TIMESTAMPTZ')
     const isTyped = target !== '' && target !== 'VARCHAR' && target !== 'JSON'
     const [sql, tried] = [Buffer.from(this.#sql), this.#tried]
     const written = (): string => {
@@ -182,7 +185,7 @@ export class SecondReadings {
             isPlaced: false,
             anyTyped: this.#candidates().texts.filter(other => keyOf(other) !== keyOf(one)),
           })
-          return left?.uses.every(use => !/^(number|value|sort)$/.test(use.kind) || isRight(use, one, left)) === true
+          return left?.uses.every(use => !/^(number|truth|value|sort)$/.test(use.kind) || isRight(use, one, left)) === true
         }
         return await this.#statement.suggest({ label, name: field.name, spans: spans?.length === 0 ? undefined : spans, apply, helps })
       },
@@ -289,6 +292,7 @@ export class SecondReadings {
       this.#statement.gaps.raise(this.misfitOf(view, field, to), { value: `to_json(${variant})::VARCHAR` })
     if (view.mayBeUnion(field.parts)) return null
     if (kind === 'json') return { type: 'JSON', body: convert.variantToJson }
+    if (kind === 'truth') return { type: 'BOOLEAN', body: variant => convert.variantToTruth(variant, fail('BOOLEAN', variant)) }
     if (kind === 'text' || (kind === 'spelling' && types.every(one => one === '' || one === 'VARCHAR' || one === 'JSON' || isInteger(one))))
       return { type: 'VARCHAR', body: convert.variantToText }
     if (kind === 'sort' && types.includes('JSON')) return { type: 'VARIANT', body: convert.variantToSortKey }

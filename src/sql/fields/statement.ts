@@ -3,10 +3,8 @@ import type { Inspection } from '../calls.ts'
 import type { Span } from '../edits.ts'
 import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
-import type { Field } from './field-tree.ts'
-import type { Gap, Gaps } from './gaps.ts'
+import type { Gaps } from './gaps.ts'
 import type { FieldServices } from './topic-view.ts'
-import type { WholeView } from './whole-view.ts'
 
 export interface Statement {
   readonly job: Job
@@ -16,10 +14,6 @@ export interface Statement {
   readonly names: ReadonlySet<string>
   readonly gaps: Gaps
   readonly isErasure: boolean
-  /** Returns the gap of a value that is not of its field's type. */
-  misfitOf(view: WholeView, field: Field): Gap
-  /** Whether the statement does nothing with some fields but show them. */
-  onlyShows(view: WholeView, fields: readonly Field[]): Promise<boolean>
   /** Returns the statement with a change, unless that does not help. */
   suggest(change: Change): Promise<Suggestion[]>
 }

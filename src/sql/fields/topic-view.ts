@@ -13,12 +13,12 @@ import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
 import { parsedSchemaKey } from '../../../storage/values/auto/marks.ts'
+import { idHeaders } from '../../../storage/values/schema/schema-ids.ts'
 import { fileColumn, messageColumn, rowColumn } from '../calls.ts'
 import { structIn } from '../declared-decimals.ts'
-import { identifier } from '../sql-text.ts'
+import { identifier, literal } from '../sql-text.ts'
 import type { Table } from '../tables.ts'
 import type { MaintainedRows, View } from '../view.ts'
-import { idHeaderIn } from './decoded-rows.ts'
 
 export interface Formats {
   /** Undefined if values and keys are bytes. */
@@ -141,4 +141,11 @@ export function cureOf({ topic, progress }: TopicView): string {
 /** The first few of a list. */
 export function listText(items: readonly string[]): string {
   return items.slice(0, 10).join(', ') + (items.length > 10 ? `, and ${items.length - 10} more` : '')
+}
+
+/** The alias of the rows in the SELECT of a view. */
+export const rowAlias = identifier('bayou row')
+
+export function idHeaderIn(headers: string): string {
+  return `list_filter(${headers}, lambda header: header['key'] = ${literal(idHeaders.value.toString())})[-1]['value']`
 }

@@ -20,10 +20,11 @@ import { LackingFiles } from './lacking-files.ts'
 import type { Extent } from './message-fields.ts'
 import { addConversionGaps, ambiguityOf, asOfMessages, doubtfulNames, hiddenFields, withMeanings } from './record-columns.ts'
 import { SecondReadings } from './second-readings.ts'
-import type { Change, Statement } from './statement.ts'
+import type { Change } from './statement.ts'
 import { listText } from './topic-view.ts'
 import type { FieldServices, TopicView } from './topic-view.ts'
 import { WholeView } from './whole-view.ts'
+import type { UsingStatement } from './whole-view.ts'
 
 export interface Question {
   /** With the names of its views. */
@@ -62,7 +63,7 @@ export async function wholeAnswerTo(job: Job, question: Question, services: Fiel
   return await new Answering(job, question, lacking, services).answer()
 }
 
-class Answering implements Statement {
+class Answering implements UsingStatement {
   readonly job: Job
   readonly services: FieldServices
   readonly inspection: Inspection
@@ -125,7 +126,7 @@ class Answering implements Statement {
     let firstError: SqlError | undefined
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       try {
-        this.#resetIfColumnsChanged()
+        if (this.#resetIfColumnsChanged()) firstError = undefined
         const sql = await this.#readings.converted()
         if (!(await this.#prepare(sql))) continue
         if (this.#found.size > 0 && allowIncomplete !== true) return null
@@ -155,12 +156,14 @@ class Answering implements Statement {
     throw new SqlError('incomplete', `the statement meets more than ${ATTEMPTS_MAX} gaps in its fields`, 'Name fewer fields.')
   }
 
-  #resetIfColumnsChanged(): void {
+  #resetIfColumnsChanged(): boolean {
     const columns = JSON.stringify(
       this.#views.map(({ messages }) => messages.columns.map(({ name, field }) => [name, typeText(field.type)])),
     )
-    if (columns !== this.#columns) this.#readings.reset()
+    if (columns === this.#columns) return false
+    this.#readings.reset()
     this.#columns = columns
+    return true
   }
 
   /** Plans the statement, and finds the gaps of what it reads. Returns false if it must be planned again. */

@@ -99,8 +99,10 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
     const fail = source.misfit(field, value)
     if (reading === 'order' || reading === 'equality')
       return toNumber(value, from, { type: 'DOUBLE', mayRound: true, takesCodes: true, word: wordFor(reading, 'DOUBLE') }, fail)
-    if (reading === 'filtered') return toNumber(value, from, { type: common, word: 'NULL' }, fail)
-    if (reading === undefined) {
+    // The plan does not tell a comparison with 1 from one with true.
+    if (reading === 'filtered' && !isNumeric(from))
+      return `CASE WHEN lower(${value}::VARCHAR) IN ('true', 'false') THEN ${fail} ELSE ${toNumber(value, from, { type: common, word: 'NULL' }, fail)} END`
+    if (reading === undefined || reading === 'filtered') {
       const isSame = typeText(partShape(part, source)) === typeText(type)
       return common !== '' ? toType(value, from, common, fail) : isSame ? value : fail
     }
@@ -128,7 +130,9 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
 }
 
 function partShape(part: Column, rules: FieldRules): DeltaType {
-  return shapeOf([{ id: idOf(part), name: part.name, parts: [part] }], rules)[0]!.type
+  const own = { id: idOf(part), name: part.name, parts: [part] }
+  // A reading is that of the whole field.
+  return shapeOf([own], { ...rules, readingOf: field => (field === own ? undefined : rules.readingOf(field)) })[0]!.type
 }
 
 /** Returns SQL for the value of one column, in whose structs each member is a whole field. */

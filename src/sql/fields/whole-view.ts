@@ -10,18 +10,26 @@ import { commonTypeOf, fieldsAmong, idOf, isMain, isNumeric, nameInMessages } fr
 import type { Field } from './field-tree.ts'
 import type { Gap, RowGap, Seen } from './gaps.ts'
 import type { LackingFiles } from './lacking-files.ts'
-import { MessageFields, rowAlias } from './message-fields.ts'
+import { MessageFields } from './message-fields.ts'
 import type { ValueGap } from './message-fields.ts'
 import { firstValueWords, hasFirstValues, withLastValues } from './repeated-fields.ts'
 import { mayBeOutdated, mayHaveSchemaGaps, schemaGapsOf } from './schema-gaps.ts'
 import type { SchemaGaps } from './schema-gaps.ts'
 import type { Statement } from './statement.ts'
-import { schemaKeysIn } from './topic-view.ts'
+import { rowAlias, schemaKeysIn } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 import { shapeOf, valuesOf } from './whole-fields.ts'
 import type { FieldRules, FieldSource, ReadMembers, Reading } from './whole-fields.ts'
 
 type Planned = Parameters<Calls['plan']>[0]['views'][number]
+
+/** What a view asks about the uses of its fields. */
+export interface UsingStatement extends Statement {
+  /** Returns the gap of a value that is not of its field's type. */
+  misfitOf(view: WholeView, field: Field): Gap
+  /** Whether the statement does nothing with some fields but show them. */
+  onlyShows(view: WholeView, fields: readonly Field[]): Promise<boolean>
+}
 
 export class WholeView {
   readonly topic: TopicView
@@ -35,7 +43,7 @@ export class WholeView {
   /** Whether `value` must be the message although the rows come from a current-state table. */
   joinsMessages = false
   readonly warnings: string[] = []
-  readonly #statement: Statement
+  readonly #statement: UsingStatement
   readonly #rules: FieldRules
   /** The keys of the columns whose spellings are different fields, because a message has several of them. */
   readonly #apart = new Set<string>()
@@ -44,7 +52,7 @@ export class WholeView {
   #isOnlyShown = false
   #schemaGaps: SchemaGaps['gaps'] = []
 
-  constructor(topic: TopicView, lacking: LackingFiles, statement: Statement, keepsFirstValues: boolean) {
+  constructor(topic: TopicView, lacking: LackingFiles, statement: UsingStatement, keepsFirstValues: boolean) {
     this.topic = topic
     this.messages = new MessageFields(topic, lacking, statement)
     this.#statement = statement

@@ -13,7 +13,7 @@ export interface Operand extends Span {
 const OPERANDS_MAX = 500
 const PASSING = /^(COLUMN_REF|CASE_EXPR|OPERATOR_COALESCE|(ARRAY|STRUCT)_EXTRACT|FUNCTION)$/
 
-/** Returns the operands of expressions and of ORDER BY that have one of `names` or an alias in them, and may pass its value on. */
+/** Returns the operands of expressions, of WHERE and of ORDER BY that have one of `names` or an alias in them, and may pass its value on. */
 export function operandsWith(syntax: Syntax, names: readonly string[]): Operand[] {
   const wanted = new Set(names.map(folded))
   walk(syntax.statement, node => {
@@ -50,7 +50,11 @@ function mayPass(node: Node): boolean {
 
 function takesValue(user: Node, operand: Node): boolean {
   const isParameter = user['syntax_type'] === 'LAMBDA_KEYWORD' && user['lhs'] === operand
-  return 'null_order' in user || (user.class !== undefined && !isParameter && !/^(row|struct_pack|unnest)$/.test(functionOf(user)))
+  return (
+    'null_order' in user ||
+    user['where_clause'] === operand ||
+    (user.class !== undefined && !isParameter && !/^(row|struct_pack|unnest)$/.test(functionOf(user)))
+  )
 }
 
 /** The place of a node such as `a[1]` lacks its first operand. */

@@ -25,6 +25,7 @@ const CARRIERS = new RegExp(
 )
 /** These return one of several values. */
 const CHOICES = /^(CASE_EXPR|OPERATOR_COALESCE|list_value)$/
+const ENCODERS = /^(to_json|json_(object|array|group_\w+))$/
 const EQUALITIES = /^COMPARE_((NOT_?)?(EQUAL|IN|DISTINCT_FROM))$/
 /** Texts that SQL could take for a number, a time or a boolean, which have several spellings. */
 const MAY_BE_TYPED = /^\s*([-+.\d]|(true|false)\s*$)/i
@@ -99,11 +100,15 @@ function kindOf({ user, outer, member, given, isWritten }: Place): Kind {
   if (name === '__cast') {
     const to = typeOf(user)
     if (hasType(to, 'VARIANT')) return null
+    if (outer !== undefined && nameOf(outer) === 'json_valid') return { kind: 'text', isInside: !isScalar }
+    // These functions first make JSON of each VARIANT in a struct or a list.
+    if (!isScalar && !isWritten(user) && outer !== undefined && ENCODERS.test(nameOf(outer))) return { kind: 'encoded' }
+    if (to.id === 'BOOLEAN') return { kind: isWritten(user) ? 'whole' : 'truth' }
     if (to.id === 'VARCHAR')
       return { kind: isJson(to) || (outer?.children?.[0] === user && isJsonFunction(outer)) ? 'json' : 'text', isInside: !isScalar }
     return { kind: isWritten(user) ? 'whole' : isNumber(to) ? 'number' : 'value' }
   }
-  if (/^(to_json|json_(object|array|group_\w+))$/.test(name)) return { kind: 'encoded' }
+  if (ENCODERS.test(name)) return { kind: 'encoded' }
   if (name === 'variant_extract') return { kind: 'member', member: String(user.children![1]!.value?.value) }
   if (user.type!.startsWith('COMPARE_')) {
     const others = user.children!.filter(other => other !== given).map(uncompared)
@@ -120,7 +125,7 @@ function comparisonWith(others: readonly BoundNode[], isEquality: boolean): Kind
   const sides = others.map(sideOf).filter(({ id }) => id !== 'NULL')
   if (sides.every(({ id }) => id === 'VARCHAR') && isEquality)
     return { kind: sides.every(({ text }) => text !== undefined && !MAY_BE_TYPED.test(text)) ? 'word' : 'spelling' }
-  if (!sides.every(isNumber)) return { kind: 'value' }
+  if (!sides.every(isNumber)) return { kind: sides.every(({ id }) => id === 'BOOLEAN') ? 'truth' : 'value' }
   const isComputed = others.some(({ value }) => value === undefined)
   // A DOUBLE holds each constant that is written with fewer than 16 characters.
   const isLarge = isComputed || others.some(({ query_location_length: length = 0 }) => length === 0 || length > 15)
@@ -140,7 +145,7 @@ function sideOf(node: BoundNode): { readonly id: string; readonly text?: string 
   const id = Number(values?.value!.children[0]!.value!.children[0]!.value ?? 0)
   // The bytes of a text begin with its length, and those that cannot be printed are escaped.
   if (id === 16) return { id: 'VARCHAR', text: (data!.value as unknown as string).replace(/^(\\x[89A-F].)*(\\x..|.)/s, '') }
-  return { id: id === 0 ? 'NULL' : id >= 3 && id <= 12 ? 'BIGINT' : id >= 13 && id <= 15 ? 'DOUBLE' : '' }
+  return { id: id === 0 ? 'NULL' : id <= 2 ? 'BOOLEAN' : id <= 12 ? 'BIGINT' : id <= 15 ? 'DOUBLE' : '' }
 }
 
 function uncompared(node: BoundNode): BoundNode {
