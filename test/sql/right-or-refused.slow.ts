@@ -527,3 +527,12 @@ test('a truncated message refuses no query, but an array of objects does', async
   await send('poisoned', '[{"id":3}]')
   await refused(api.call('POST /sql', { sql: 'SELECT max(id) FROM poisoned' }), 422, 'INCOMPLETE', /no JSON object/)
 })
+
+test('a sum over lists with a word offers the sum of their numbers', async () => {
+  await create('carts', ['{"ns":[1,2],"items":[{"n":1},{"n":2}]}', '{"ns":[3,"unknown"],"items":[{"n":3},{"n":"unknown"}]}'])
+  for (const list of ['ns', '[item.n FOR item IN items]']) {
+    const refusal = await api.call('POST /sql', { sql: `SELECT sum(list_sum(${list})) FROM carts` }).catch(error => error)
+    assert.match(refusal.message, /is not always a number: "unknown" at partition 0, offset 1/)
+    await expect(refusal.suggestions[0].sql, [6])
+  }
+})

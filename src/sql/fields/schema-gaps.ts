@@ -68,7 +68,9 @@ export async function schemaGapsOf(
     const name = `${pathText(column.names)} of ${topic}`
     const add = (text: string, when: string, more = {}): number => gaps.push([column, { ...common, text, when, ...more }])
     const lacksOne = (): string =>
-      column.children.length > 0 ? 'true' : `${valuesIn(twinsOf(column, all), rowAlias)} < ${placesIn(column, rowAlias)}`
+      column.children.length > 0 || typeof column.steps.at(-1) !== 'string'
+        ? 'true'
+        : `${valuesIn(twinsOf(column, all), rowAlias)} < ${placesIn(column, rowAlias)}`
     for (const change of changes) {
       const isOutermost = change.path.length === column.fields.length || read.includes(column)
       if (change.kind === 'missing' && startsWith(column.fields, change.path) && isOutermost)

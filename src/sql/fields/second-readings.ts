@@ -10,7 +10,7 @@ import type { Edit, Span } from '../edits.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
 import { withDescendants } from './columns.ts'
 import * as convert from './conversions.ts'
-import { commonTypeOf, isInteger, isNumeric, nameInMessages, numericAmong, primitive, scalarTypesOf } from './field-tree.ts'
+import { commonTypeOf, isInteger, isNumeric, layersOf, nameInMessages, numericAmong, primitive, scalarTypesOf } from './field-tree.ts'
 import type { Field } from './field-tree.ts'
 import { shortened } from './gaps.ts'
 import type { Gap, Sighting } from './gaps.ts'
@@ -37,6 +37,7 @@ interface Binding {
   readonly isPlaced?: boolean
   /** Further columns. */
   readonly more?: readonly string[]
+  readonly mayPivot?: boolean
 }
 
 const VARIANT = primitive('variant')
@@ -75,7 +76,10 @@ export class SecondReadings {
   }
 
   /** Returns the uses of some fields, or null if the statement does not bind. */
-  usesOf(fields: readonly ViewField[], { anyTyped = [], sql = this.#sql, isPlaced = true, more = [] }: Binding = {}): Promise<Uses | null> {
+  usesOf(
+    fields: readonly ViewField[],
+    { anyTyped = [], sql = this.#sql, isPlaced = true, more = [], mayPivot = false }: Binding = {},
+  ): Promise<Uses | null> {
     const views = this.#views.map(view => {
       const typesOf = (some: readonly ViewField[], type: DeltaType) =>
         some.flatMap(one => (one.view === view ? [[one.field.id, type] as const] : []))
@@ -85,7 +89,7 @@ export class SecondReadings {
         view.messages.missing(more).map(name => ({ name, physicalName: name, type: ANY_TYPE })),
       )
     })
-    return this.#statement.job.ask('uses', { sql, views, names: isPlaced ? fields.map(({ field }) => field.name) : [] })
+    return this.#statement.job.ask('uses', { sql, views, mayPivot, names: isPlaced ? fields.map(({ field }) => field.name) : [] })
   }
 
   /** Forgets all readings, because the fields have other columns now. */
@@ -120,7 +124,7 @@ export class SecondReadings {
   /** The same for another statement, which names `more` columns. */
   async bindsWith(sql: string, more: readonly string[]): Promise<boolean> {
     const { texts, mixed } = this.#candidates()
-    return (await this.usesOf([], { sql, more, anyTyped: [...texts, ...mixed] })) !== null
+    return (await this.usesOf([], { sql, more, anyTyped: [...texts, ...mixed], mayPivot: true })) !== null
   }
 
   /** Tries each field that has not been tried, or only those of text. Returns whether the statement or a view has changed. */
@@ -162,22 +166,20 @@ export class SecondReadings {
             .map(part => (/^[a-z_]\w*$/i.test(part) ? part : identifier(part)))
             .join('.')
     }
+    // The operands of the statement are single values, but the field's name stands for its lists.
+    const cast = (operand: string): string =>
+      `TRY_CAST(${operand} AS ${target}${tried.get(keyOf(one))?.length ? '' : '[]'.repeat(layersOf(field.parts[0]!).length)})`
     return {
       text: `${name} is not always ${convert.typeInWords(type)}`,
       get advice() {
-        return isTyped
-          ? `TRY_CAST(${written()} AS ${target}) leaves out the other values.`
-          : `${written()}::VARCHAR has every value as text.`
+        return isTyped ? `${cast(written())} leaves out the other values.` : `${written()}::VARCHAR has every value as text.`
       },
       close: () => this.#afterMisfit(one),
       locate: value => this.#locate(one, value),
       suggest: async () => {
         const spans = this.#tried.get(keyOf(one))
         const [label, apply] = isTyped
-          ? [
-              `Ignore the values of ${name} that are not ${convert.typeInWords(target.replace('TZ', ''))}`,
-              (operand: string) => `TRY_CAST(${operand} AS ${target})`,
-            ]
+          ? [`Ignore the values of ${name} that are not ${convert.typeInWords(target.replace('TZ', ''))}`, cast]
           : [`Read ${name} as text`, (operand: string) => `${operand}::VARCHAR`]
         const helps = async (changed: string): Promise<boolean> => {
           const left = await this.usesOf([one], {

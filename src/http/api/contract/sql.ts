@@ -8,10 +8,13 @@ export const rowsMax = 100_000
 
 const type = z.string().describe('DuckDB type name.')
 
+/** Its type is that of an array, because the command line and the console ask for no objects. */
+const row = z.union([z.array(z.unknown()), z.record(z.string(), z.unknown())]) as z.ZodType as z.ZodArray<z.ZodUnknown>
+
 const result = z.object({
   columns: z.array(z.object({ name: z.string(), type })),
   rows: z
-    .array(z.array(z.unknown()))
+    .array(row)
     .describe(
       'Integers beyond 2^53, decimals, NaN, infinities, times and blobs are strings. Structs are objects, and lists are arrays. With `rowFormat`, the rows can be objects.',
     ),

@@ -6,6 +6,7 @@ import type { Located, Syntax } from '../syntax.ts'
 export interface BoundNode extends PlanNode, Located {
   readonly children?: readonly BoundNode[]
   readonly aggregate_type?: string
+  readonly function_data?: { readonly try_cast?: boolean }
 }
 
 const NUMBER = /^(U?(TINY|SMALL|BIG|HUGE)INT|U?INTEGER|FLOAT|DOUBLE|DECIMAL)$/
@@ -73,6 +74,6 @@ export function writtenCastsIn({ statement }: Syntax): (cast: BoundNode) => bool
   const placeOf = ({ query_location: at, query_location_length: length }: Located): string => `${at} ${length}`
   const places = new Set<string>()
   walk(statement, node => node.class === 'CAST' && Number.isSafeInteger(node.query_location) && places.add(placeOf(node)))
-  // A cast that DuckDB adds has the place of its operand.
-  return cast => places.has(placeOf(cast)) && placeOf(cast.children![0]!) !== placeOf(cast)
+  // A cast that DuckDB adds has the place of its operand, but so has one that ends a lambda. It adds no TRY_CAST.
+  return cast => cast.function_data?.try_cast === true || (places.has(placeOf(cast)) && placeOf(cast.children![0]!) !== placeOf(cast))
 }

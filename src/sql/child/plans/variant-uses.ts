@@ -31,7 +31,11 @@ const EQUALITIES = /^COMPARE_((NOT_?)?(EQUAL|IN|DISTINCT_FROM))$/
 const MAY_BE_TYPED = /^\s*([-+.\d]|(true|false)\s*$)/i
 
 /** Returns null if the statement does not bind, or has no plan. */
-export async function usesOf(connection: DuckDBConnection, { sql, names }: Parameters<Calls['uses']>[0]): Promise<Uses | null> {
+export async function usesOf(
+  connection: DuckDBConnection,
+  { sql: written, names, mayPivot }: Parameters<Calls['uses']>[0],
+): Promise<Uses | null> {
+  const sql = mayPivot ? (await syntaxOf(connection, written)).select : written
   const operands = names.length === 0 ? [] : operandsWith(await syntaxOf(connection, sql), names)
   const found = (operands.length > 0 ? await usesAt(connection, sql, operands) : null) ?? (await usesAt(connection, sql, []))
   if (found === null) return null
