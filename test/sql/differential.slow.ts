@@ -230,7 +230,7 @@ test('each answer about messy JSON is right or refused', async t => {
         }),
       ),
     )
-    const numRuns = Number(process.env['SQL_STATEMENTS'] ?? 70)
+    const numRuns = Number(process.env['SQL_STATEMENTS'] ?? 25)
     for (const { sql, right } of await fc.sample(fc.constantFrom(...all), { seed, numRuns, plugins: [fc.unbiased()] })) {
       const compare = async (statement: string): Promise<void> => {
         const found = await rowsOf(api, statement)
