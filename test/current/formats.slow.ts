@@ -88,7 +88,7 @@ for (const [kind, valueOf] of Object.entries({ values, changes })) {
       'n, "offset"',
       [
         [10, kind === 'values' ? 0 : null],
-        [null, 1],
+        [kind === 'values' ? 20 : null, 1],
       ],
       /earlier format \(.*"n"/,
     )

@@ -536,3 +536,15 @@ test('a sum over lists with a word offers the sum of their numbers', async () =>
     await expect(refusal.suggestions[0].sql, [6])
   }
 })
+
+test('a filter beside a star finds a field without a column in a late row', async () => {
+  await create('late', ['{"a":0}'], { 'bayou.value.columns': 'fixed' })
+  await expect('SELECT a FROM late', [0])
+  for (let from = 0; from < 3000; from += 1000)
+    await send('late', ...Array.from({ length: 1000 }, (_, n) => JSON.stringify({ a: 1, b: from + n })))
+  const { rows } = await api.call('POST /sql', { sql: 'SELECT * FROM late WHERE b % 1000 = 999', rowFormat: 'objects' })
+  assert.deepEqual(
+    rows.map(({ b }) => b),
+    [999, 1999, 2999],
+  )
+})

@@ -7,14 +7,14 @@ import { declaredColumnsMax } from '../../../storage/values/schema-growth.ts'
 import { schemaColumn } from '../../../storage/values/value-fields.ts'
 import type { Scope } from '../calls.ts'
 import type { Job } from '../job.ts'
-import { folded, identifier } from '../sql-text.ts'
+import { identifier } from '../sql-text.ts'
 import { typedField, typedValue } from '../sql-types.ts'
 import { fieldsOf } from '../tables.ts'
 import { isKeyStruct, isOwnName, keyOfFields, leavesOf, messageColumns, valueAt } from './columns.ts'
 import type { Column, ColumnPlace } from './columns.ts'
 import { decodeRows, decodedId, rowId } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
-import { joinedColumns } from './further-columns.ts'
+import { fieldNamed, joinedColumns } from './further-columns.ts'
 import type { FurtherColumns } from './further-columns.ts'
 import { bytesColumn, fieldsUnder, headerColumn } from './topic-view.ts'
 import type { FieldServices, TopicView } from './topic-view.ts'
@@ -93,9 +93,11 @@ export async function decodedFieldsOf(
   const all = joinedColumns([], fieldsUnder(roots.toReversed(), decoded.fields))
   const isOfRecord = (field: (typeof all)[number]): boolean => view.hasRecords && (isOwnName(field.name) || isKeyStruct(field))
   const shown = all.filter(field => !isOfRecord(field) && view.dropped?.has(field.name) !== true)
-  const aliasOf = (name: string): string => identifier(`bayou decoded ${shown.findIndex(field => field.name === name)}`)
+  const positions = new Map(shown.map(({ name }, at) => [name, at]))
+  const aliasOf = (name: string): string => identifier(`bayou decoded ${positions.get(name)}`)
+  const underRoots = roots.map(root => fieldsUnder([root], decoded.fields))
   const items = shown.map(field => {
-    const places = roots.filter(root => fieldsUnder([root], decoded.fields).some(({ name }) => folded(name) === folded(field.name)))
+    const places = roots.filter((_, at) => fieldNamed(underRoots[at]!, field.name) !== undefined)
     return `${typedValue(field, `coalesce(${places.map(root => valueAt([...root, field.name])).join(', ')})`)} AS ${aliasOf(field.name)}`
   })
   const schema = decoded.fields.some(({ name }) => name === schemaColumn) ? valueAt([schemaColumn, 'id']) : 'NULL'

@@ -19,6 +19,13 @@ interface Typed {
   readonly type: DeltaType
 }
 
+const indexes = new WeakMap<readonly DeltaField[], ReadonlyMap<string, DeltaField>>()
+
+/** Ignores case, and takes constant time in a list that it has seen. */
+export function fieldNamed(fields: readonly DeltaField[], name: string): DeltaField | undefined {
+  return indexes.getOrInsertComputed(fields, () => new Map(fields.map(field => [folded(field.name), field]))).get(folded(name))
+}
+
 /** Where the types differ, the first one stays. */
 export function joinedColumns(own: readonly DeltaField[], more: readonly DeltaField[]): DeltaField[] {
   const others = new Map(more.map(field => [folded(field.name), field]))
@@ -57,7 +64,7 @@ export function joinedValue(sources: readonly FurtherColumns[], names: readonly 
     return `CASE WHEN ${other.value} IS NULL THEN ${stored} ELSE struct_update(${stored}, ${members.join(', ')}) END`
   }
   const joined = sources.reduce<Typed | undefined>((own, source) => {
-    const top = source.columns.find(({ name }) => folded(name) === folded(names[0]!))
+    const top = fieldNamed(source.columns, names[0]!)
     const other = names.slice(1).reduce(memberOf, top && { value: source.valueOf(top.name), type: top.type })
     if (own === undefined || other === undefined) return own ?? other
     const to = joinedType(own.type, other.type)
@@ -67,7 +74,7 @@ export function joinedValue(sources: readonly FurtherColumns[], names: readonly 
 }
 
 function memberOf(struct: Typed | undefined, name: string): Typed | undefined {
-  const member = struct?.type.kind === 'struct' ? struct.type.fields.find(one => folded(one.name) === folded(name)) : undefined
+  const member = struct?.type.kind === 'struct' ? fieldNamed(struct.type.fields, name) : undefined
   return member && { value: `${struct!.value}[${literal(member.name)}]`, type: member.type }
 }
 

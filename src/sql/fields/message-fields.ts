@@ -26,7 +26,7 @@ import {
 import type { DecodedFields, Decoding } from './decoded-fields.ts'
 import { layersOf, nameInMessages } from './field-tree.ts'
 import type { Field } from './field-tree.ts'
-import { joinedColumns, joinedValue } from './further-columns.ts'
+import { fieldNamed, joinedColumns, joinedValue } from './further-columns.ts'
 import type { FurtherColumns } from './further-columns.ts'
 import type { RowGap } from './gaps.ts'
 import { fieldsWithout, hasValueIn, isJsonColumn, messageOf, tableWithout } from './json-columns.ts'
@@ -55,6 +55,8 @@ const guesses = new Map<string, ParsedFields>()
 export class MessageFields {
   /** Whether the statement reads whole rows, and so also the fields without a column. */
   readsAllFields = false
+  /** Whether the table has no columns for fields. */
+  readonly storesBytes: boolean
   readonly lacking: LackingFiles
   readonly #view: TopicView
   readonly #statement: Statement
@@ -73,6 +75,7 @@ export class MessageFields {
     this.#view = view
     this.#statement = statement
     this.lacking = lacking
+    this.storesBytes = view.hasRecords && messageColumns(view.table.fields).length === 0
   }
 
   get #stored(): FurtherColumns {
@@ -82,8 +85,8 @@ export class MessageFields {
       this.#opened.map(({ names }) => names),
     )
     const valueOf = (name: string): string => {
-      const column = columns.find(one => one.name === name)!
-      return `${rowAlias}.${identifier(name)}${all.includes(column) ? '' : `::${typeText(column.type)}`}`
+      const column = fieldNamed(columns, name)!
+      return `${rowAlias}.${identifier(name)}${column === fieldNamed(all, name) ? '' : `::${typeText(column.type)}`}`
     }
     return { columns, valueOf, addTo: rows => rows, fillsLists: true }
   }
@@ -95,11 +98,6 @@ export class MessageFields {
   get columns(): readonly Column[] {
     const all = (): DeltaField[] => this.#sources.reduce<DeltaField[]>((own, { columns }) => joinedColumns(own, columns), [])
     return (this.#columns ??= columnsIn(all(), this.#view.roots[0] ?? [], column => !this.isOfMessages(column)))
-  }
-
-  /** Whether the table has no columns for fields. */
-  get storesBytes(): boolean {
-    return this.#view.hasRecords && messageColumns(this.#view.table.fields).length === 0
   }
 
   get mayLackColumns(): boolean {
@@ -269,7 +267,7 @@ export class MessageFields {
     if (files === null && opened.length === 0) return gaps
     for (const place of places) this.#needed.set(keyOfFields(pathOf(place)), place)
     const decoded = this.#decoded !== undefined && hasDecoded(this.#decoded, first) ? this.#decoded : undefined
-    gaps.unshift(this.#undecodedGap(files ?? 'false', mayLack, decoded, opened))
+    if (!this.readsAllFields || opened.length > 0) gaps.unshift(this.#undecodedGap(files ?? 'false', mayLack, decoded, opened))
     const advice = `${progress === null ? '' : 'JSON functions on decode(value) read it. '}${cureOf(this.#view)}`
     const miss = decoded?.missed.find(
       ({ field: missed, reason }) => isMissedBy(places, missed) || (missed === '*' && reason === 'name' && !isExact),
@@ -279,10 +277,16 @@ export class MessageFields {
     return [...gaps, ...this.#unreadGaps(decoded, isNull)]
   }
 
+  /** If whole rows are read, this is a gap of every field. `gapsOf` leaves it out, since DuckDB would take seconds to plan thousands. */
+  get gapOfAllFields(): RowGap | null {
+    const files = this.readsAllFields ? this.lacking.ofAnyField : null
+    return files === null ? null : this.#undecodedGap(files, 'true', this.#decoded?.paths === null ? this.#decoded : undefined, [])
+  }
+
   /** Returns the gaps of a row whose fields without a column are read. */
   get gapsOfRow(): ValueGap[] {
-    const files = this.readsAllFields ? this.lacking.ofFieldsWithoutColumn : null
-    if (files === null) return []
+    const undecoded = this.gapOfAllFields
+    if (undecoded === null) return []
     const decoded = this.#decoded?.paths === null ? this.#decoded : undefined
     const isOfRow = (missed: string): boolean => missed.split('.').length <= this.#view.roots[0]!.length + 1
     const miss = decoded?.missed.find(({ field, reason }) => /^(limit|map|name)$/.test(reason) && isOfRow(field))
@@ -291,7 +295,7 @@ export class MessageFields {
       when: isStillBytes,
       isInValue: true as const,
     }
-    return [this.#undecodedGap(files, 'true', decoded, []), ...(missed ? [missed] : []), ...this.#unreadGaps(decoded, 'true')]
+    return [undecoded, ...(missed ? [missed] : []), ...this.#unreadGaps(decoded, 'true')]
   }
 
   /** The first condition also matches tombstones, but it does not read the messages. */

@@ -4,7 +4,7 @@ import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/jso
 import { messageColumn } from '../calls.ts'
 import type { Calls, Reads, ViewShape } from '../calls.ts'
 import { folded, identifier, typeText } from '../sql-text.ts'
-import { columnsIn, isKeyStruct, withDescendants } from './columns.ts'
+import { columnsIn, isKeyStruct, isOwnName, withDescendants } from './columns.ts'
 import type { Column } from './columns.ts'
 import { commonTypeOf, fieldsAmong, idOf, isMain, isNumeric, nameInMessages } from './field-tree.ts'
 import type { Field } from './field-tree.ts'
@@ -20,6 +20,8 @@ import { rowAlias, schemaKeysIn } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 import { shapeOf, valuesOf } from './whole-fields.ts'
 import type { FieldRules, FieldSource, ReadMembers, Reading } from './whole-fields.ts'
+
+const HAS_FIELDS = identifier('bayou has fields')
 
 type Planned = Parameters<Calls['plan']>[0]['views'][number]
 
@@ -152,6 +154,7 @@ export class WholeView {
     const statement = this.#statement
     const { gaps } = statement
     const { messages, place } = this
+    const shared = watched ? null : messages.gapOfAllFields
     const source: FieldSource = {
       ...this.#rules,
       ...watched,
@@ -160,7 +163,10 @@ export class WholeView {
         messages.valueOf(column, () =>
           gaps.raise({ text: `Rows of ${this.topic.topic} have ${column.names.join('.')} only in value` }, place),
         ),
-      guarded: (field, value) => (watched ? value : gaps.around(value, this.#gapsOf(field), place)),
+      guarded: (field, value) => {
+        const own = watched ? value : gaps.around(value, this.#gapsOf(field), place)
+        return shared === null || isOwnName(field.id) ? own : `CASE WHEN ${HAS_FIELDS} THEN ${own} END`
+      },
       misfit: (field, value) => gaps.raise(statement.misfitOf(this, field), { ...place, value: `to_json(${value})::VARCHAR` }),
       ofOneSpelling: (field, value, when) => gaps.around(value, [{ ...this.#spellingGap(field), when }], place),
     }
@@ -172,7 +178,9 @@ export class WholeView {
       watched ? [] : [...this.#unlessShown(messages.gapsOfRow, false), ...(this.recordGaps.get('') ?? [])],
       place,
     )
-    return `SELECT ${items.join(', ')} FROM ${messages.addTo(this.#withMessages())} AS ${rowAlias}${isKept === 'true' ? '' : ` WHERE ${isKept}`}`
+    const rows = `${messages.addTo(this.#withMessages())} AS ${rowAlias}`
+    const from = shared === null ? rows : `(SELECT *, ${gaps.around('true', [shared], place)} AS ${HAS_FIELDS} FROM ${rows}) AS ${rowAlias}`
+    return `SELECT ${items.join(', ')} FROM ${from}${isKept === 'true' ? '' : ` WHERE ${isKept}`}`
   }
 
   /**
