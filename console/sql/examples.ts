@@ -1,8 +1,8 @@
 import type { Field } from './completion.ts'
 import { quoteName } from './tokens.ts'
 
-/** The columns that the table of every topic has, and the one that reproduces the bytes of typed messages. */
-const recordColumns = new Set(['partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers', 'valueTemplate'])
+/** The first columns of every topic. */
+const recordParts = ['partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers']
 const FIELDS_MAX = 50
 /** The last line of the statements that the console suggests. */
 const sampleLimit = '\nLIMIT 100'
@@ -10,22 +10,23 @@ const sampleLimit = '\nLIMIT 100'
 export const topLevelNames = (fields: readonly Field[]): string[] => fields.flatMap(({ path }) => (path.length === 1 ? path : []))
 
 /** An attached table has the columns of its writer. */
-const hasRecords = (columns: readonly string[]): boolean => columns.includes('timestampType')
+const hasRecords = (columns: readonly string[]): boolean => columns.some(name => /^(t|recordT)imestampType$/.test(name))
 
-/** If a field is named like a column of the record, as in `value_timestamp`, a query must say which of them it means. */
-function spellingOf(topic: string, columns: readonly string[]): { record: string; from: string } {
-  const isAmbiguous = hasRecords(columns) && columns.some(name => /^value_(timestamp|key)$/i.test(name))
-  return isAmbiguous ? { record: 'record.', from: `FROM ${quoteName(topic)} AS record` } : { record: '', from: `FROM ${quoteName(topic)}` }
+/** The name of a part of the record. It is `recordTimestamp` if a field is named `timestamp`, with or without its prefix. */
+function nameOf(part: string, columns: readonly string[]): string {
+  const other = `record${part[0]!.toUpperCase()}${part.slice(1)}`
+  const isFirst = columns.includes(other) && columns.indexOf(other) < recordParts.length
+  return isFirst || columns.some(name => name.toLowerCase() === `value_${part}`) ? other : part
 }
 
 /** Selects the time, the key and the fields, or the value if there are none. */
 function selectionOf(topic: string, columns: readonly string[]): string {
-  const { record, from } = spellingOf(topic, columns)
+  const from = `FROM ${quoteName(topic)}`
   if (!hasRecords(columns)) return `SELECT *\n${from}`
-  const fields = columns.filter(name => !recordColumns.has(name))
+  const fields = columns.slice(recordParts.length).filter(name => name !== 'valueTemplate')
   const listed = fields.length === 0 ? ['value'] : fields.slice(0, FIELDS_MAX).map(quoteName)
   const more = fields.length > FIELDS_MAX ? ` -- and ${fields.length - FIELDS_MAX} more` : ''
-  return `SELECT ${record}timestamp, ${record}key, ${listed.join(', ')}${more}\n${from}`
+  return `SELECT ${nameOf('timestamp', columns)}, ${nameOf('key', columns)}, ${listed.join(', ')}${more}\n${from}`
 }
 
 /** `columns` is empty if they are not known. */
@@ -43,10 +44,10 @@ export function examplesFor(topic: string, columns: readonly string[], hasCurren
   const table = quoteName(topic)
   if (columns.length > 0 && !hasRecords(columns))
     return { 'Row count': `SELECT count(*) AS records\nFROM ${table}`, 'Column statistics': `SUMMARIZE ${table}` }
-  const { record, from } = spellingOf(topic, columns)
+  const time = nameOf('timestamp', columns)
   return {
-    'Newest records': `${selectionOf(topic, columns)}\nORDER BY ${record}timestamp DESC${sampleLimit}`,
-    'Records per minute': `SELECT date_trunc('minute', ${record}timestamp) AS minute, count(*) AS records\n${from}\nGROUP BY minute\nORDER BY minute DESC`,
+    'Newest records': `${selectionOf(topic, columns)}\nORDER BY ${time} DESC${sampleLimit}`,
+    'Records per minute': `SELECT date_trunc('minute', ${time}) AS minute, count(*) AS records\nFROM ${table}\nGROUP BY minute\nORDER BY minute DESC`,
     ...(hasCurrent && { 'Latest row per key': `SELECT *\nFROM current.${table}${sampleLimit}` }),
   }
 }

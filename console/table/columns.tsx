@@ -11,7 +11,8 @@ import type { NamedType } from './types.ts'
 
 type Field = Table['fieldsWithoutColumn'][number]
 
-const fixed = new Set(['partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers', 'valueTemplate'])
+/** The record's columns come first in a table, whatever their names are. */
+const RECORD_COLUMNS = 7
 
 const columns: readonly Column<NamedType>[] = [
   { title: 'Name', sortBy: ({ name }) => name, cell: ({ name }) => <Path name={name} /> },
@@ -34,6 +35,7 @@ function Path({ name }: { name: string }): ReactNode {
 
 export function Columns({ table }: { table: Table }): ReactNode {
   // The fields of the messages tell more than the columns that every topic has.
+  const fixed = new Set([...table.columns.slice(0, RECORD_COLUMNS).map(({ name }) => name), 'valueTemplate'])
   const rows = table.isAttached ? table.columns : table.columns.toSorted((a, b) => Number(fixed.has(a.name)) - Number(fixed.has(b.name)))
   return (
     <Card title="Columns">

@@ -19,8 +19,8 @@ from deltalake.exceptions import TableNotFoundError
 sys.path.append(os.path.join(os.path.dirname(__file__), ".."))
 from duckdb_delta import connect
 
-# The servers run in UTC.
-TYPES = {"id": int, "total": Decimal, "created_at": lambda text: datetime.fromisoformat(text).replace(tzinfo=timezone.utc)}
+# The servers run in UTC. A column without a zone is read as a local time.
+TYPES = {"id": int, "total": Decimal, "created_at": lambda time: datetime.fromisoformat(str(time)).replace(tzinfo=timezone.utc)}
 PSQL = ["psql", "-X", "--csv", "-c", "SELECT * FROM orders ORDER BY id"], ","
 
 
@@ -49,7 +49,8 @@ def current(topic):
 
 def in_delta_table(topic):
     try:
-        return DeltaTable(f"{store}/current/{topic}", storage_options={"AWS_ALLOW_HTTP": "true"}).to_pyarrow_table().sort_by("id").to_pylist()
+        table = DeltaTable(f"{store}/current/{topic}", storage_options={"AWS_ALLOW_HTTP": "true"}).to_pyarrow_table().sort_by("id")
+        return typed(table.column_names, (row.values() for row in table.to_pylist()))
     except TableNotFoundError as error:
         return error
 
@@ -64,6 +65,6 @@ for topic, (command, separator) in SOURCES.items():
                 sys.exit(f"{topic} differs from the database: {found}")
             time.sleep(1)
     # The topic is a Delta table with all changes.
-    changes, as_bytes = connect(store).sql(f"SELECT count(op), count(value) FROM delta_scan('{store}/topics/{topic}')").fetchone()
+    changes, as_bytes = connect(store).sql(f"SELECT count(op), count(valueBytes) FROM delta_scan('{store}/topics/{topic}')").fetchone()
     assert changes > 0 and as_bytes == 0, "envelopes are stored as bytes"
     print(f"current.{topic} has the {len(rows)} rows of the database, also for delta-rs; DuckDB reads {changes} changes from the topic's table")

@@ -20,7 +20,7 @@ import type { AddFile, Metadata, RemoveFile } from '../../storage/delta/actions.
 import type { TableChange, TxnStep } from '../../storage/delta/change.ts'
 import { withColumnFlawsOf } from '../../storage/delta/column-flaws.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
-import { guidOf } from '../../storage/delta/schema.ts'
+import { guidOf, withColumns } from '../../storage/delta/schema.ts'
 import type { DeltaField as SchemaField, DeltaType as SchemaType } from '../../storage/delta/schema.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
 import { typingProgress } from '../../storage/delta/typing-progress.ts'
@@ -313,10 +313,12 @@ class Upsert {
     const isEmpty = (name: string): boolean =>
       adds.length === live.size && stored.files.every(file => fileFactsOf(file)!.empty?.includes(name))
     const columns = stored.columns.filter(({ name }) => !(retired.includes(name) && isEmpty(name)))
-    const schemaString = JSON.stringify(structOf(columns))
     const formerColumns = stored.facts.formerColumns?.filter(former => columns.some(({ name }) => name === former))
     const facts = { ...stored.facts, formerColumns: formerColumns?.length === 0 ? undefined : formerColumns }
-    const flawed = withFlaws(withFacts({ ...(before?.metadata ?? this.#newMetadata()), schemaString }, facts), stored.files)
+    const flawed = withFlaws(
+      withFacts(withColumns(before?.metadata ?? this.#newMetadata(), schemaFieldsOf(columns), facts.names ?? ''), facts),
+      stored.files,
+    )
     // Column flaws say that rows may lack the values of some columns. A row that lacks a value also stores its message as bytes, so the
     // table keeps its present column flaws only while it has such rows.
     const keepsOwn =
@@ -336,11 +338,8 @@ class Upsert {
   }
 }
 
-function structOf(fields: readonly DeltaField[]): SchemaType {
-  return {
-    type: 'struct',
-    fields: fields.map(({ name, type }): SchemaField => ({ name, type: schemaTypeOf(type), nullable: true, metadata: {} })),
-  }
+function schemaFieldsOf(fields: readonly DeltaField[]): SchemaField[] {
+  return fields.map(({ name, type }) => ({ name, type: schemaTypeOf(type), nullable: true, metadata: {} }))
 }
 
 function schemaTypeOf(type: DeltaType): SchemaType {
@@ -352,6 +351,6 @@ function schemaTypeOf(type: DeltaType): SchemaType {
     case 'map':
       return { type: 'map', keyType: schemaTypeOf(type.key), valueType: schemaTypeOf(type.value), valueContainsNull: true }
     case 'struct':
-      return structOf(type.fields)
+      return { type: 'struct', fields: schemaFieldsOf(type.fields) }
   }
 }

@@ -114,6 +114,7 @@ export async function maintainedRowsOf(maintained: MaintainedTopic): Promise<Mai
   return {
     rows: `(SELECT ${typedList(shown)}, ${hiddenColumns(name => ofRecords.get(name))} FROM ${rows})`,
     columns: shown,
+    names: facts.names ?? '',
     dropped: read.dropped,
     hasTable,
     hasMessagesInTopic: hasTypedRows(maintained),

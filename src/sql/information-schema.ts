@@ -59,9 +59,12 @@ async function columnRowsOf(job: Job, topics: readonly TopicRecord[], catalog: C
       .columnsOf(topic)
       .catch((error: unknown) => (error instanceof DeltaError ? [] : Promise.reject(error as Error)))
     const rules = { names: new Set<string>(), split: <T>(twins: T): T[] => [twins], readingOf: () => undefined }
-    const columns = columnsIn(fields.map(typedField), [], ({ name }) => isAttached(topic) || isOwnName(name))
+    // The columns are grouped by their fields, which only the internal names tell.
+    const shown = new Map(isAttached(topic) ? [] : fields.map(({ name, physicalName }) => [physicalName, name]))
+    const internal = isAttached(topic) ? fields : fields.map(field => ({ ...field, name: field.physicalName }))
+    const columns = columnsIn(internal.map(typedField), [], ({ name }) => isAttached(topic) || isOwnName(name))
     return shapeOf(fieldsAmong(columns, rules), rules).map(({ name, type }, at) =>
-      JSON.stringify({ table_name: topic.name, column_name: name, ordinal_position: at + 1, data_type: typeText(type) }),
+      JSON.stringify({ table_name: topic.name, column_name: shown.get(name) ?? name, ordinal_position: at + 1, data_type: typeText(type) }),
     )
   }
   const rows: string[][] = []

@@ -25,6 +25,8 @@ import { identifier } from './sql-text.ts'
 import type { Table } from './tables.ts'
 import type { View } from './view.ts'
 import { viewOf } from './views.ts'
+import { recordEdits } from './fields/record-columns.ts'
+import { edited } from './edits.ts'
 
 export interface Query {
   readonly sql: string
@@ -155,9 +157,21 @@ async function answer(job: Job, query: Query, { inspection, names, sources, topi
     renames.push(...references.map(reference => ({ reference, to })))
   }
 
-  const referencesOf = renames.length > 0 ? null : (view: TopicView) => names[views.indexOf(view)]!.references
+  const renamed = withRenames(sql, renames)
+  const aliased = views.filter((_, at) => query.written !== undefined || names[at]!.references.some(({ isRecord }) => isRecord))
+  const edits = await recordEdits(job, renamed, inspection, views, aliased)
+  const run = edited(renamed, edits).sql
+  const referencesOf = renames.length + edits.length > 0 ? null : (view: TopicView) => names[views.indexOf(view)]!.references
   const form = { maySpill: file !== undefined, asObjects }
-  const question = { ...query, sql: withRenames(sql, renames), inspection, limit, form, views, referencesOf }
+  const question = {
+    ...query,
+    sql: run,
+    inspection: edits.length > 0 ? await job.inspect(run) : inspection,
+    limit,
+    form,
+    views,
+    referencesOf,
+  }
   const checked = await wholeAnswerTo(job, question, topics)
   const { columns = [], rows = [], rowCount = 0, cutAt = null, isInFile } = checked.result ?? {}
   const warnings = [...checked.warnings]

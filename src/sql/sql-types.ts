@@ -23,6 +23,8 @@ function typeIn(type: DeltaType, sqlType: SqlType | undefined): DeltaType {
   if (type.kind === 'array') return { ...type, element: typeIn(type.element, sqlType) }
   if (type.kind === 'map') return { ...type, value: typeIn(type.value, sqlType) }
   if (type.kind === 'struct') return { ...type, fields: type.fields.map(typedField) }
+  // Times with a zone have followed the local ones.
+  if (type.name === 'timestamp_ntz' && sqlType === 'plain') return { kind: 'primitive', name: 'timestamp' }
   return isCast(sqlType, type.name) ? { kind: 'primitive', name: sqlType === 'TIMESTAMP' ? 'timestamp_ntz' : sqlType.toLowerCase() } : type
 }
 

@@ -5,12 +5,14 @@ import type { Metadata } from '../../storage/delta/actions.ts'
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
 import { fieldOf } from '../../storage/delta/message-fields.ts'
-import { parseSchema, topicFields } from '../../storage/delta/schema.ts'
+import { namesOf, parseSchema, topicFields } from '../../storage/delta/schema.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
 import type { Clock } from '../../storage/env.ts'
 import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
 import { isOwnDataFile } from '../../storage/paths.ts'
+import { internalName } from '../../storage/record-names.ts'
+import { addedValueColumnOf } from '../../storage/delta/value-columns.ts'
 import type { MountedFile } from './calls.ts'
 
 export interface TableSource extends TablePlace {
@@ -35,8 +37,17 @@ export function tableOf({ store, location, log }: TableSource, state: TableState
   return { store, location, log, version, state, fields: fieldsOf(metadata), partitionColumns: metadata.partitionColumns, files }
 }
 
-/** Throws DeltaError. */
+/** Returns the columns with their internal names. Throws DeltaError. */
 export function fieldsOf(metadata: Metadata | null): DeltaField[] {
+  if (metadata === null) return storedFieldsOf(null)
+  const [names, added] = [namesOf(metadata), addedValueColumnOf(metadata)]
+  return storedFieldsOf(metadata)
+    .map(field => ({ ...field, name: internalName(names, field.name) }))
+    .filter(({ name }) => name !== added)
+}
+
+/** The same with the names that other readers see. */
+export function storedFieldsOf(metadata: Metadata | null): DeltaField[] {
   const fields = metadata === null ? topicFields : parseSchema(metadata.schemaString)
   if (fields === null) throw new DeltaError('corrupt', 'the schema of the table cannot be read')
   const hasIds = metadata?.configuration['delta.columnMapping.mode']?.toLowerCase() === 'id'

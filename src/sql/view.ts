@@ -8,6 +8,7 @@ import type { ValuesConfig } from '../../storage/partition/types.ts'
 import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { Config } from '../config/settings.ts'
+import type { RecordNames } from '../../storage/record-names.ts'
 import type { Job } from './job.ts'
 import type { Table } from './tables.ts'
 
@@ -49,6 +50,8 @@ export interface MaintainedRows {
   /** A SQL relation with `columns`, and with those of `hiddenColumns`. */
   readonly rows: string
   readonly columns: readonly DeltaField[]
+  /** Default: those of the topic's table. */
+  readonly names?: RecordNames | undefined
   /** The columns of the topic's table that the rows rightly lack. */
   readonly dropped?: ReadonlySet<string> | undefined
   readonly flaws?: readonly ViewFlaw[] | undefined

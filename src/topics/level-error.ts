@@ -5,9 +5,11 @@ import type { JournalState } from '../../storage/journal/state.ts'
 import { HINTS, areOldHints } from '../../storage/values/json-forms/hints.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
+import { FIELD_NAMES } from './topic-configs.ts'
 
 export function levelError({ level }: Pick<JournalState, 'level'>, configs: Readonly<Record<string, string>>): TopicError | null {
-  if (level >= columnsLevel || areOldHints(configs[HINTS] ?? '')) return null
-  const needs = `More than 100 type hints, or hints that release 0.11.0 does not know, need journal level ${columnsLevel}`
-  return topicError(KafkaError.INVALID_CONFIG, `${needs}, but the cluster has level ${level}.`)
+  const hasNames = (configs[FIELD_NAMES] ?? '').trim() !== ''
+  if (level >= columnsLevel || (!hasNames && areOldHints(configs[HINTS] ?? ''))) return null
+  const needs = hasNames ? `${FIELD_NAMES} needs` : 'More than 100 type hints, or hints that release 0.11.0 does not know, need'
+  return topicError(KafkaError.INVALID_CONFIG, `${needs} journal level ${columnsLevel}, but the cluster has level ${level}.`)
 }

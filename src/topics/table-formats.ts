@@ -10,6 +10,7 @@ import { keyOwner, ownerOf, schemaOwner } from '../../storage/values/value-field
 import type { ColumnPath } from '../../storage/values/value-fields.ts'
 import { isAuto } from '../../storage/values/value-formats.ts'
 import type { Config } from '../config/settings.ts'
+import { storedName } from '../../storage/record-names.ts'
 import { logConfigOf } from './topic-log-config.ts'
 
 type Configs = Readonly<Record<string, string>>
@@ -59,9 +60,9 @@ function endsTyped(table: SnapshotView): boolean {
   for (const file of table.allFiles())
     if (isOwnDataFile(file.key) && (newest === undefined || newestRecordMs(file) > newestRecordMs(newest))) newest = file
   if (newest === undefined) return true
-  const { columnStats, records } = newest
+  const { columnStats, records, names = '' } = newest
   const nullsOf = (path: ColumnPath): number | undefined => unpackStats(columnStats)(path, 'binary').nulls
-  const names = new Set(valueFieldsOf(table.metadata).map(({ name }) => name))
-  const hasValues = (path: ColumnPath): boolean => names.has(path[0]!) && (nullsOf(path) ?? records) !== records
-  return columnStats !== undefined && (nullsOf(['value']) === records || statedPaths(columnStats).some(hasValues))
+  const columns = new Set(valueFieldsOf(table.metadata).map(({ name }) => storedName(names, name)))
+  const hasValues = (path: ColumnPath): boolean => columns.has(path[0]!) && (nullsOf(path) ?? records) !== records
+  return columnStats !== undefined && (nullsOf([storedName(names, 'value')]) === records || statedPaths(columnStats).some(hasValues))
 }

@@ -30,6 +30,7 @@ import {
 } from '../metadata/config-values.ts'
 import type { ValueCheck } from '../metadata/config-values.ts'
 import { configLengthProblem } from '../metadata/metadata-limits.ts'
+import { recordParts } from '../../storage/record-names.ts'
 
 /** As in DescribeConfigs: BOOLEAN 1, STRING 2, INT 3, SHORT 4, LONG 5, DOUBLE 6, LIST 7, CLASS 8, PASSWORD 9. */
 export const configType = { boolean: 1, string: 2, int: 3, short: 4, long: 5, double: 6, list: 7 } as const
@@ -57,6 +58,8 @@ const DURABLE = 'every record is written to the object store before it is acknow
 const FOLLOWERS = 'there are no follower replicas; the object store replicates the data.'
 const INDEX_FILES = 'tables use statistics instead of index files.'
 const TIERS = 'all records are already in the object store.'
+
+export const FIELD_NAMES = 'bayou.value.field.names'
 
 export const topicConfigs: readonly TopicConfigDefinition[] = [
   {
@@ -330,7 +333,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: oneOf(['evolving', 'fixed']),
     isKeyword: true,
     documentation:
-      'Whether messages may add columns to the table and change their types. With `fixed`, they do not once the table has columns, and further fields are only in the column `value`.',
+      'Whether messages may add columns to the table and change their types. With `fixed`, they do not once the table has columns, and further fields are only in the stored message.',
   },
   {
     name: 'bayou.value.columns.max',
@@ -339,6 +342,14 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: int(1, 1000),
     documentation:
       'Maximum number of typed columns in the table, counting leaf fields. Additional fields get no column. With the `auto` format, fields from a schema or a CDC event get up to 4,096 columns regardless.',
+  },
+  {
+    name: FIELD_NAMES,
+    type: 'list',
+    default: '',
+    check: listOf(recordParts),
+    documentation:
+      "Names of the record's columns, such as `timestamp`, that fields of values get instead of `value_timestamp`. The record's column becomes `recordTimestamp`. Needs the `auto` format, and rewrites the table once. Removing a name changes nothing.",
   },
   {
     name: 'bayou.table.retype.bytes.max',

@@ -10,9 +10,10 @@ import { hasSchemas } from '../../storage/values/value-formats.ts'
 import type { RecordFormats } from '../../storage/values/value-formats.ts'
 import type { Config } from '../config/settings.ts'
 import { sqlTypesOf } from './row-fields.ts'
-import { configsOf, effectiveTopicConfig, topicConfigDefinition } from './topic-configs.ts'
+import { configsOf, effectiveTopicConfig, FIELD_NAMES, topicConfigDefinition } from './topic-configs.ts'
 import { isInternalTopic } from './topic-names.ts'
 import { isDerived } from '../../storage/journal/derivations.ts'
+import { partNamed } from '../../storage/record-names.ts'
 
 export function logConfigOfTopic(topic: TopicRecord, config: Config): TopicLogConfig {
   const usual = logConfigOf(isInternalTopic(topic.name) ? { ...topic.configs, ...internalFormats } : configsOf(topic), config)
@@ -27,7 +28,8 @@ export function logConfigOfTopic(topic: TopicRecord, config: Config): TopicLogCo
 
 /** Returns the config for a cluster whose journal has this level. */
 export function atLevel(level: number, config: TopicLogConfig): TopicLogConfig {
-  return level >= columnsLevel || config.values === undefined ? config : { ...config, values: { ...config.values, mayRollBack: true } }
+  const rules = level >= columnsLevel ? { hasNewLayout: true } : { mayRollBack: true }
+  return config.values === undefined ? config : { ...config, values: { ...config.values, ...rules } }
 }
 
 /** `own`: the configs that the topic has itself; for the others the settings of the broker count. */
@@ -75,11 +77,15 @@ function valuesOf(value: Value): Pick<TopicLogConfig, 'values'> {
   const format = value('bayou.value.format') as NonNullable<RecordFormats['format']>
   const keyFormat = value('bayou.key.format') as NonNullable<RecordFormats['keyFormat']> | 'bytes'
   if (format === 'bytes' && keyFormat === 'bytes') return {}
+  const fieldNames = value(FIELD_NAMES)
+    .split(',')
+    .flatMap(name => partNamed(name.trim()) ?? [])
   return {
     values: {
       format,
       columnsMax: Number(value('bayou.value.columns.max')),
       ...(value('bayou.value.columns') === 'fixed' && { hasFixedColumns: true }),
+      ...(fieldNames.length > 0 && { fieldNames }),
       ...(keyFormat !== 'bytes' && { keyFormat }),
       ...(hasSchemas(format) && subjectOf(value)),
       ...(format !== 'bytes' && jsonHintsOf(value)),

@@ -15,6 +15,7 @@ import type { DeltaTable } from '../delta/table.ts'
 import { sourceTag } from '../delta/spans.ts'
 import { commitFiles, removalOf } from '../maintenance/rewriting.ts'
 import { eachInSteps, runInSlices } from '../tasks/time-slices.ts'
+import { namesOf } from '../delta/schema.ts'
 import type { AppendedDependencies, AppendedShard } from './types.ts'
 
 /** A search stops after reading this many commits without a match. */
@@ -60,8 +61,8 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
       removedBy.delete(keyOf(add))
       added.set(keyOf(add), add)
       if (add.deletionVector !== undefined) vectorsBefore.set(`${later.version} ${keyOf(add)}`, add.deletionVector)
-      if (origin.kind === 'appended' && copiesRows(later.commit) && parseStats(add.stats).range.kind === 'known')
-        claimedAt.add(later.version)
+      const claimsOffsets = (): boolean => parseStats(add.stats, namesOf(table.snapshot.metadata)).range.kind === 'known'
+      if (origin.kind === 'appended' && copiesRows(later.commit) && claimsOffsets()) claimedAt.add(later.version)
     }
     for (const key of commit.removes.map(keyOf)) {
       const later = removedBy.get(key)

@@ -10,7 +10,7 @@ import { messageFieldsOf } from '../delta/message-fields.ts'
 import { dataFileKey, Snapshot } from '../delta/snapshot.ts'
 import type { TableFile } from '../delta/snapshot.ts'
 import { sourceTag, spansOf } from '../delta/spans.ts'
-import { hasTemplateColumn, valueFieldsOf } from '../delta/value-columns.ts'
+import { addedValueColumnOf, hasTemplateColumn, valueFieldsOf } from '../delta/value-columns.ts'
 import type { CommittedFile } from '../flush/committed-files.ts'
 import { fileStats } from '../flush/file-stats.ts'
 import { assertLed } from '../flush/table-position.ts'
@@ -128,7 +128,7 @@ export class SourceFiles {
   /** Writes the results of a hand-over of `appended` again, under their names. Throws as `next`, and an Error if they would differ. */
   async writeAgain(shard: AppendedShard, appended: AddFile, origin: FileOrigin, results: readonly AddFile[]): Promise<void> {
     const before = new Snapshot()
-    before.absorb({ adds: [appended] }, origin.version, origin)
+    before.absorb({ metadata: shard.table.snapshot.metadata, adds: [appended] }, origin.version, origin)
     const schemas = await rowSchemasOf(shard, this.#deps.layouts, results[0])
     const source = await this.#count(shard, before.file(appended.path)!, origin, new Map(), schemas)
     if (source === null) throw new Error('the file has no new rows')
@@ -168,6 +168,7 @@ export class SourceFiles {
     const keptBelow = origin.kind === 'appended' ? new Float64Array(partitions) : assignedEnds(shard, remote)
     const { key: field } = columnsOf(shard)
     const placement = {
+      names: file.names ?? '',
       keptBelow,
       // A shared file appears to belong to one partition if all its records do, but its new rows may name other partitions.
       filePartition: layoutOfFile(file).sharesFiles ? null : file.partition,
@@ -231,6 +232,7 @@ export class SourceFiles {
       assertLed(shard)
       const numbered = await parquet.numberRows({
         ...request,
+        addedValueColumn: addedValueColumnOf(metadata),
         rowGroup,
         shardWidth: shardBlock(shard.record),
         nextOffsets,

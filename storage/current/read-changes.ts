@@ -19,7 +19,7 @@ import {
 } from './debezium/database-keys.ts'
 import { DeclaredScales } from './debezium/declared-scales.ts'
 import { DeletedRows } from '../parquet/deleted-rows.ts'
-import { partitionRange } from '../parquet/format/footer.ts'
+import { partitionRange, topicFooter } from '../parquet/format/footer.ts'
 import type { ParquetFooter, RowGroup } from '../parquet/format/footer.ts'
 import { KeyForms } from './debezium/key-forms.ts'
 import { LargeLists } from './debezium/large-lists.ts'
@@ -91,7 +91,7 @@ export class ChangeReader {
 
   /** `partition`: the file's partition if the table is partitioned, else -1. Throws ParquetFormatError and UnsupportedColumnError. */
   async read(file: RangeReader, index: number, partition: number): Promise<void> {
-    const footer = await readFooter(file)
+    const footer = await readFooter(file, topicFooter)
     const rows = footer.rowGroups.reduce((sum, group) => sum + group.rows, 0)
     const deleted = file.deletionVector === undefined ? null : new DeletedRows(file.deletionVector, rows)
     let groupStart = 0

@@ -10,6 +10,7 @@ import { revivedTables } from './debezium/source-tables.ts'
 import type { SourceFacts } from './debezium/source-tables.ts'
 import { notesKey } from '../paths.ts'
 import type { TopicId } from '../types.ts'
+import type { RecordNames } from '../record-names.ts'
 import type { SourceSchema } from './source-schema.ts'
 
 type Txns = ReadonlyMap<string, number>
@@ -51,6 +52,8 @@ export type KeyIds = Readonly<Record<number, number>>
 export interface Facts extends SourceFacts, SourceSchema {
   /** Whether the records are the changes of a database. That decides what a key is, so it changes only while the table is empty. */
   readonly isDatabase: boolean
+  /** Those of the topic's table, if the rows have its top-level columns. Absent if the table stores the internal names. */
+  readonly names?: RecordNames | undefined
   /** Whether keys of 8 bytes have the id of a schema. Like `isDatabase`, it changes only while the table is empty. */
   readonly keysHaveIds: boolean
   /**

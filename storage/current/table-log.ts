@@ -9,7 +9,6 @@ import type { TableChange } from '../delta/change.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { DeltaError } from '../delta/errors.ts'
 import { checkpointKey } from '../delta/log-files.ts'
-import { tableProtocol } from '../delta/schema.ts'
 import { stateOf } from '../delta/table-state.ts'
 import type { TableState } from '../delta/table-state.ts'
 import { DeltaTable } from '../delta/table.ts'
@@ -88,7 +87,7 @@ export class TableLog {
       return outcome.kind === 'committed'
     }
     const metadata = change.metadata!
-    const body = encodeCommit({ ...commitOf(change, env.clock.now(), null), protocol: tableProtocol, metadata })
+    const body = encodeCommit({ ...commitOf(change, env.clock.now(), null), metadata })
     const isMine = (bytes: Uint8Array): boolean => Buffer.from(bytes).includes(change.commitId)
     const { kind } = await createOnce(store, env, deltaCommitKey(location, 0), [body], isMine, { signal })
     if (kind === 'aborted') throw new StoreError('timeout', `${location}: the store did not say whether the table was made`)

@@ -3,17 +3,29 @@
  * alone and not on who changed it: the change is applied if its transactions still have the versions that it was built on, and the files
  * that it replaces are still live.
  */
-import type { AddFile, ChangeDataFile, Commit, CommitInfo, Metadata, RemoveFile } from './actions.ts'
+import type { AddFile, ChangeDataFile, Commit, CommitInfo, Metadata, Protocol, RemoveFile } from './actions.ts'
 import { assertNever } from '../types.ts'
 import { fitsInto, withDoubles } from '../values/schema-growth.ts'
 import type { ColumnPath, ValueField } from '../values/schema-growth.ts'
+import { namesOfAdd } from '../record-names.ts'
+import type { RecordNames } from '../record-names.ts'
 import { metadataAfter } from './metadata-changes.ts'
 import { DeltaError } from './errors.ts'
-import { engineInfo, hasChangeDataFeed, isAppendOnly, logIdProperty, suspension } from './schema.ts'
+import {
+  engineInfo,
+  hasChangeDataFeed,
+  isAppendOnly,
+  isUnused,
+  logIdProperty,
+  namesOf,
+  suspension,
+  tableProtocol,
+  withNames,
+} from './schema.ts'
 import type { Snapshot } from './snapshot.ts'
 import { isOfOtherEpoch, isSameTyping, isTyped, marksOfAdd, typingOf, withTyping } from './typing.ts'
 import type { Typing } from './typing.ts'
-import { valueFieldsOf, withSwappedFields, withValueFields } from './value-columns.ts'
+import { localTimesOf, valueFieldsOf, withSwappedFields, withValueFields } from './value-columns.ts'
 
 export interface TableChange {
   /** Random and unique to this change; the same for every try to commit it. */
@@ -30,6 +42,9 @@ export interface TableChange {
   readonly needsNoFeed?: boolean
   /** Typed columns of the files. Those that the table lacks are added to its schema. */
   readonly columns?: readonly ValueField[]
+  /** The names of the files. If the table has others, it gets these if it `isUnused` or the change `renames`. Otherwise that is a conflict. */
+  readonly names?: RecordNames
+  readonly renames?: boolean
   /** BIGINT columns of the table become DOUBLE if they have that type in `columns`. */
   readonly widens?: boolean
   /** The change is a conflict if the table has other files than those of `removes`. */
@@ -107,6 +122,7 @@ export function judge(snapshot: Snapshot, change: TableChange, winner: number | 
     return conflict(winner, 'column-changed', 'the table is to be typed in another way now')
   if (change.replacesTyped === true && keepsTypedFile(snapshot, change))
     return conflict(winner, 'column-changed', 'the table has new files with the old columns')
+  if (!hasNamesOf(snapshot, change)) return conflict(winner, 'column-changed', 'the columns of the table have other names')
   if (change.dropped === undefined && !hasTypesOf(snapshot.metadata, change))
     return conflict(winner, 'column-changed', 'a typed column has another type in the table')
   if (change.needsNoFeed === true && hasChangeDataFeed(snapshot.metadata))
@@ -121,6 +137,11 @@ export function judge(snapshot: Snapshot, change: TableChange, winner: number | 
 function keepsTypedFile(snapshot: Snapshot, { removes }: TableChange): boolean {
   const removed = new Set(removes.map(({ path }) => path))
   return Array.from(snapshot.allFiles()).some(file => isTyped(file) && !removed.has(file.path))
+}
+
+function hasNamesOf(snapshot: Snapshot, { names, renames = false, adds }: TableChange): boolean {
+  if (names === undefined || renames) return true
+  return adds.every(add => namesOfAdd(add) === names) && (names === namesOf(snapshot.metadata) || isUnused(snapshot))
 }
 
 function hasTypesOf(metadata: Metadata, { adds, columns, widens = false }: TableChange): boolean {
@@ -148,6 +169,7 @@ export function commitOf(change: TableChange, nowMs: number, table: Snapshot | n
   const before = table?.metadata ?? change.metadata!
   const logId = before.configuration[logIdProperty]
   const metadata = change.metadata ?? metadataAfter(metadataOf(change, before), table!, change)
+  const protocol = protocolFor(metadata, table?.protocol ?? tableProtocol)
   const commitInfo: CommitInfo = {
     timestamp: nowMs,
     operation: change.operation,
@@ -163,6 +185,7 @@ export function commitOf(change: TableChange, nowMs: number, table: Snapshot | n
   return {
     commitInfo,
     ...(metadata === before ? {} : { metadata }),
+    ...(protocol !== table?.protocol && { protocol }),
     txns: change.txns.map(step => ({ appId: step.appId, version: step.to })),
     adds: change.adds,
     removes: change.removes,
@@ -171,9 +194,33 @@ export function commitOf(change: TableChange, nowMs: number, table: Snapshot | n
   }
 }
 
+/** The features that the writer versions from 2 to 6 have added (Delta PROTOCOL, "Table Features for New and Existing Tables"). */
+const legacyFeatures = [
+  ['appendOnly', 'invariants'],
+  ['checkConstraints'],
+  ['changeDataFeed', 'generatedColumns'],
+  ['columnMapping'],
+  ['identityColumns'],
+]
+
+/** Returns `before` itself unless the table has got its first column of local times. */
+function protocolFor(metadata: Metadata, before: Protocol): Protocol {
+  const feature = 'timestampNtz'
+  if (localTimesOf(metadata).length === 0 || before.readerFeatures?.includes(feature) === true) return before
+  const reader = before.readerFeatures ?? (before.minReaderVersion === 2 ? ['columnMapping'] : [])
+  const writer = before.writerFeatures ?? legacyFeatures.slice(0, before.minWriterVersion - 1).flat()
+  return {
+    minReaderVersion: 3,
+    minWriterVersion: 7,
+    readerFeatures: [...reader, feature],
+    writerFeatures: [...new Set([...writer, ...reader, feature])],
+  }
+}
+
 /** Returns `before` itself if the change leaves it as it is. */
-function metadataOf({ columns, dropped, widens, typing }: TableChange, before: Metadata): Metadata {
-  const swapped = columns === undefined || dropped === undefined ? before : withSwappedFields(before, columns, dropped)
+function metadataOf({ columns, dropped, widens, typing, names }: TableChange, before: Metadata): Metadata {
+  const named = names === undefined ? before : withNames(before, names)
+  const swapped = columns === undefined || dropped === undefined ? named : withSwappedFields(named, columns, dropped)
   const grown = (columns && withValueFields(swapped, columns, widens)) ?? swapped
   return typing === undefined ? grown : withTyping(grown, typing.to)
 }

@@ -22,10 +22,11 @@ const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown }
 /** Adds the columns to the parts of a `stats` document, as far as there is space. */
 export function addColumnStats(columns: readonly ColumnStats[], minValues: Tree, maxValues: Tree, nullCount: Tree): void {
   let space = CHARACTERS_MAX
-  for (const { path, type, nulls, bounds } of columns) {
+  for (const { path, type, nulls, bounds, isLocal } of columns) {
     // Readers join paths with dots, and would take `a.b` for the field `b` of `a`.
     if (path.some(name => /[.`]/.test(name) || name in Object.prototype)) continue
-    const [min, max] = bounds === null ? [null, null] : [jsonOf(type, bounds.min, 'down'), jsonOf(type, bounds.max, 'up')]
+    const texts = bounds === null ? [] : [jsonOf(type, bounds.min, 'down'), jsonOf(type, bounds.max, 'up')]
+    const [min = null, max = null] = isLocal ? texts.map(text => text?.replace('Z', '')) : texts
     const hasBounds = min !== null && max !== null
     const name = path.join('":{"').length + '"":,'.length
     const size = name + String(nulls).length + (hasBounds ? 2 * name + min.length + max.length : 0)
@@ -71,7 +72,7 @@ const SHARED_NAMES_MAX = 4096
 const [PATTERN_USES, PATTERN_PARTS_MAX] = [256, 1000]
 let lastNames: { readonly names: string; readonly pattern?: RegExp } | undefined
 /** Matches the end of statistics that cover only the columns of the topic schema. */
-const ONLY_TOPIC_COLUMNS = /"nullCount":\{(?:"(?:partition|offset|timestamp|value|valueTemplate)":\d+,?)*\}\}$/
+const ONLY_TOPIC_COLUMNS = /"nullCount":\{(?:"(?:partition|offset|timestamp|value|valueBytes|valueTemplate)":\d+,?)*\}\}$/
 
 /** Returns undefined if there is nothing about typed columns, or more than Bayou writes. */
 export function packStats(stats: string | undefined): PackedStats | undefined {

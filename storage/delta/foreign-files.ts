@@ -5,6 +5,7 @@
 import { isOwnDataFile } from '../paths.ts'
 import { eachInSteps } from '../tasks/time-slices.ts'
 import type { Steps } from '../tasks/time-slices.ts'
+import type { RecordNames } from '../record-names.ts'
 import type { Commit } from './actions.ts'
 import { parseStats } from './stats.ts'
 import { punctual } from './retained.ts'
@@ -156,10 +157,10 @@ export function originOf(commit: Commit, version: number): FileOrigin {
  * Whether a commit may have changed rows that consumers see. Our own commits only add rows after the flushed offset, and consumers do not
  * see rows without an offset.
  */
-export function* changesRows(commit: Commit): Steps<boolean> {
+export function* changesRows(commit: Commit, names: RecordNames): Steps<boolean> {
   if (commit.removes.some(remove => remove.dataChange)) return true
   if (isOwnCommit(commit)) return false
   let hasOffsets = false
-  yield* eachInSteps(commit.adds, add => (hasOffsets ||= add.dataChange && parseStats(add.stats).range.kind !== 'none'))
+  yield* eachInSteps(commit.adds, add => (hasOffsets ||= add.dataChange && parseStats(add.stats, names).range.kind !== 'none'))
   return hasOffsets
 }

@@ -12,7 +12,7 @@ import { deltaCommitKey } from '../paths.ts'
 import { allEnded } from '../tasks/all-ended.ts'
 import { runInSlices } from '../tasks/time-slices.ts'
 import type { PartitionRange } from '../types.ts'
-import type { Commit, CommitInfo } from './actions.ts'
+import type { Commit, CommitInfo, Metadata } from './actions.ts'
 import { logFileBytesLimit, parseCommit, parseCommitInSlices } from './actions.ts'
 import { packCommits, readCheckpointPart } from './checkpoint-engine.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
@@ -27,6 +27,7 @@ import type { LogText } from './log-text.ts'
 import { shareOf } from './shard-commits.ts'
 import { Snapshot, stepBytes } from './snapshot.ts'
 import type { ColumnStatsOf } from './snapshot.ts'
+import { namesOf } from './schema.ts'
 
 export interface LoadedTable {
   readonly snapshot: Snapshot
@@ -135,12 +136,13 @@ export async function loadTable(
     return null
   }
 
-  async function loadFrom(checkpoint: CheckpointFiles | null, listing: LogListing): Promise<LoadedTable> {
+  async function loadFrom(checkpoint: CheckpointFiles | null, listing: LogListing, metadata?: Metadata): Promise<LoadedTable> {
     const base = checkpoint?.version ?? -1
     const commitBytes = listing.commitBytes.reduce((sum, bytes, at) => sum + (listing.commits[at]! > base ? bytes : 0), 0)
     if (isLargeLog(checkpoint?.bytes ?? 0, commitBytes)) await beforeLargeLog?.(Math.max(base, listing.commits.at(-1) ?? base))
     const snapshot = new Snapshot()
     snapshot.columnStatsOf = columnStatsOf
+    if (metadata !== undefined) snapshot.absorb({ metadata }, 0)
     let tombstones = 0
     if (checkpoint !== null) {
       for (const part of (await readCheckpoint(store, location, checkpoint, engine)).parts) {
@@ -151,6 +153,9 @@ export async function loadTable(
         tombstones += removes
         for (const [atMs, bytes] of removedBytes) snapshot.removed.add(atMs, bytes)
         for (const piece of pieces) {
+          // Other programs may write the metadata after files, whose statistics have its names.
+          if (metadata === undefined && piece.metadata !== undefined && snapshot.fileCount > 0 && namesOf(piece.metadata) !== '')
+            return await loadFrom(checkpoint, listing, piece.metadata)
           await runInSlices(clock, snapshot.absorbInSteps({ ...piece, removes: [] }, 0))
           // A checkpoint of a hundred thousand files must not hold up the event loop.
           await clock.sleep(0)

@@ -10,6 +10,7 @@ import { allLayouts } from '../old-formats/partitioned-tables.ts'
 import { encodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import { deltaLogPrefix } from '../paths.ts'
+import { statingNames } from '../record-names.ts'
 import type { AddFile, Txn } from './actions.ts'
 import { decodePath, fileKey, logFileBytesLimit, parseCommit } from './actions.ts'
 import { DeltaError } from './errors.ts'
@@ -92,12 +93,13 @@ async function readable(store: ObjectStore, key: string) {
 
 /** The add action of a file that is or was in the table. */
 export function addOf(file: TableFile, slices: readonly FileSlice[]): AddFile {
-  const { records, range, minTimestampMs, maxTimestampMs, nullValues, deletionVector } = file
+  const { records, range, minTimestampMs, maxTimestampMs, nullValues, deletionVector, names } = file
   const hasStats = records !== undefined && range.kind === 'known' && file.nullOffsets === 0
   const timestamps = minTimestampMs === undefined || maxTimestampMs === undefined ? {} : { minTimestampMs, maxTimestampMs }
   const tags = {
     ...retainedTags({ size: file.objectBytes, modificationTime: file.modifiedMs }, file),
     ...(slices.length >= 2 && { [slicesKey]: encodeSlices(slices) }),
+    ...statingNames(names),
   }
   return {
     path: file.path,
@@ -109,6 +111,7 @@ export function addOf(file: TableFile, slices: readonly FileSlice[]): AddFile {
     ...(!hasStats && records !== undefined && { stats: JSON.stringify({ numRecords: records }) }),
     ...(hasStats && {
       stats: encodeStats({
+        names,
         numRecords: records,
         minOffset: range.first,
         maxOffset: range.last,

@@ -6,9 +6,9 @@ import { sqlTypeIn } from '../values/sql-types.ts'
 import { fieldName } from '../values/value-fields.ts'
 import type { Metadata } from './actions.ts'
 import { DeltaError } from './errors.ts'
-import { parseSchema, topicFields } from './schema.ts'
+import { internalColumnsOf, topicFields } from './schema.ts'
 import type { DeltaField as SchemaField, DeltaType as SchemaType } from './schema.ts'
-import { statedOwner } from './value-columns.ts'
+import { addedValueColumnOf, statedOwner } from './value-columns.ts'
 
 const PRIMITIVE =
   /^(string|binary|boolean|byte|short|integer|long|float|double|date|timestamp(_ntz)?|variant|void|decimal\(\d\d?,\s*\d\d?\))$/
@@ -16,9 +16,10 @@ const TEXT = /^(string|(var)?char\(\d+\))$/
 const NESTING_MAX = 64
 
 /** The columns of a topic's table that the topic schema does not have. Throws DeltaError. */
-export function messageFieldsOf({ schemaString }: Metadata): DeltaField[] {
-  return (parseSchema(schemaString) ?? [])
-    .filter(({ name }) => name !== templateColumn && !topicFields.some(own => own.name === name))
+export function messageFieldsOf(metadata: Metadata): DeltaField[] {
+  const others = [templateColumn, addedValueColumnOf(metadata)]
+  return (internalColumnsOf(metadata) ?? [])
+    .filter(({ name }) => !others.includes(name) && !topicFields.some(own => own.name === name))
     .map(column => ({ ...fieldOf(column, column.name, 0), name: statedOwner(column) ?? fieldName(column.name) }))
 }
 

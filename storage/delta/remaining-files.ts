@@ -12,6 +12,7 @@ import type { OffsetRange as FileRange } from '../parquet/offset-range.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { isOwnDataFile } from '../paths.ts'
 import type { TopicId } from '../types.ts'
+import { statingNames } from '../record-names.ts'
 import type { AddFile } from './actions.ts'
 import { decodePath, encodePath } from './actions.ts'
 import { flushAppId } from './app-ids.ts'
@@ -112,12 +113,13 @@ async function readFile(
     if (!isLasting(error)) throw error
     return null
   }
-  const { rows, minOffset, maxOffset, minTimestampMs, maxTimestampMs, slices = [] } = range
+  const { rows, minOffset, maxOffset, minTimestampMs, maxTimestampMs, slices = [], names } = range
   const spans =
     partition === undefined
       ? slices.map(slice => ({ partition: slice.partition, first: slice.firstOffset, last: slice.lastOffset }))
       : [{ partition: Number(partition), first: minOffset, last: maxOffset }]
   if (minOffset < 0 || spans.length === 0) return null
+  const tags = { ...(slices.length >= 2 && { [slicesKey]: encodeSlices(slices) }), ...statingNames(names) }
   const add: AddFile = {
     path: encodePath(path),
     partitionValues: partition === undefined ? {} : { partition },
@@ -125,13 +127,14 @@ async function readFile(
     modificationTime: Math.floor(modifiedMs),
     dataChange: true,
     stats: encodeStats({
+      names,
       numRecords: rows,
       minOffset,
       maxOffset,
       ...(slices.length === 0 ? {} : { partitions: { min: slices[0]!.partition, max: slices.at(-1)!.partition } }),
       ...(minTimestampMs === null || maxTimestampMs === null ? {} : { minTimestampMs, maxTimestampMs }),
     }),
-    ...(slices.length < 2 ? {} : { tags: { [slicesKey]: encodeSlices(slices) } }),
+    ...(Object.keys(tags).length > 0 && { tags }),
   }
   return { add, spans, offsets: spans.reduce((sum, { first, last }) => sum + last - first + 1, 0) }
 }

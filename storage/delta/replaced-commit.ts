@@ -16,6 +16,7 @@ import type { Snapshot } from './snapshot.ts'
 import { spansOf } from './spans.ts'
 import { typingOf } from './typing.ts'
 import { valueFieldsOf } from './value-columns.ts'
+import { namesOf } from './schema.ts'
 
 /** The log after a replaced commit, as it is now. */
 export interface LaterLog {
@@ -63,10 +64,11 @@ export function repeatedChange(replaced: ReplacedCommit, log: LaterLog, commitId
   const parameters = Object.fromEntries(noted.map(([name, ids]) => [name, JSON.stringify(ids)]))
   const operationParameters = noted.length === 0 ? {} : { operationParameters: { predicate: '[]', ...parameters } }
   const columns = commit.metadata === undefined ? {} : columnsAgain(commit.metadata, snapshot.metadata, isGivenUp)
+  const names = commit.metadata === undefined || adds.length === 0 || isGivenUp ? {} : namesAgain(commit, snapshot.metadata)
   // Change data files must have all changes of their commit, and no others.
   const isSame = !isGivenUp && undone.length === 0 && adds.length === commit.adds.length && removes.length === commit.removes.length
   const cdc = isSame && commit.cdc !== undefined ? { cdc: commit.cdc } : {}
-  return { commitId, operation, adds, removes, txns, ...operationParameters, ...columns, ...cdc }
+  return { commitId, operation, adds, removes, txns, ...operationParameters, ...columns, ...names, ...cdc }
 }
 
 /** Whether the replaced commit is a hand-over that cannot be redone, so that its rows get other offsets. */
@@ -88,6 +90,12 @@ function judgeReplaced(
     commit.removes.some(remove => gone.has(fileKey(remove))) ||
     commit.adds.some(add => lost.has(fileKey(add)))
   return { lost, gone, undone, isGivenUp }
+}
+
+/** A first flush or a swap may have given the table its names. */
+function namesAgain({ metadata }: Commit, now: Metadata): Pick<TableChange, 'names' | 'renames'> {
+  const isLater = (typingOf(metadata!)?.epoch ?? 0) >= (typingOf(now)?.epoch ?? 0)
+  return isLater && namesOf(metadata!) !== namesOf(now) ? { names: namesOf(metadata!), renames: true } : {}
 }
 
 /** Returns the column changes that redo a replaced commit with the metadata `ours`. */

@@ -7,6 +7,8 @@
 import { layoutOf, layoutOfFile, partitionedLayout } from '../old-formats/partitioned-tables.ts'
 import type { TableLayout } from '../table-layout.ts'
 import type { TopicId, Uuid } from '../types.ts'
+import { internalName, namesFor, namesKey, namesOfAdd, namesOfColumns, storedName, yieldedParts } from '../record-names.ts'
+import type { RecordNames } from '../record-names.ts'
 import type { AddFile, Commit, Metadata, Protocol } from './actions.ts'
 
 export const engineInfo = 'bayou/0.12.0'
@@ -91,9 +93,10 @@ export function topicMetadata(config: TableConfig, createdTimeMs: number): Metad
   }
 }
 
-/** The first commit of a topic's table. If it begins with files, which are left of an earlier log, it gets their layout. */
+/** The first commit of a topic's table. If it begins with files, which are left of an earlier log, it gets their layout and names. */
 export function creation(config: TableConfig, commitId: string, nowMs: number, adds: readonly AddFile[] = []): Commit {
-  const metadata = topicMetadata(adds[0] === undefined ? config : { ...config, layout: layoutOfFile(adds[0]) }, nowMs)
+  const usual = topicMetadata(adds[0] === undefined ? config : { ...config, layout: layoutOfFile(adds[0]) }, nowMs)
+  const metadata = withNames(usual, namesOfFiles(adds))
   return {
     commitInfo: {
       timestamp: nowMs,
@@ -228,24 +231,70 @@ function findSchemaBlocker(metadata: Metadata): string | null {
   if (metadata.partitionColumns.join() !== layoutOf(metadata).partitionColumns.join()) {
     return `the table is partitioned by (${metadata.partitionColumns.join(', ')}), and Bayou can only write to one that is partitioned by (partition) or not at all`
   }
-  const fields = parseSchema(metadata.schemaString)
+  const fields = internalColumnsOf(metadata)
   if (fields === null) return 'the schema of the table cannot be read'
+  const names = namesOf(metadata)
+  const stored = (name: string): string => storedName(names, name)
   for (const wanted of topicFields) {
     const field = fields.find(candidate => candidate.name === wanted.name)
-    if (field === undefined) return `the column "${wanted.name}" is gone`
-    if (!field.nullable && !neverNull.has(field.name)) return `the column "${wanted.name}" may no longer be null`
-    if (!sameType(field.type, wanted.type)) return `the column "${wanted.name}" has another type`
+    if (field === undefined) return `the column "${stored(wanted.name)}" is gone`
+    if (!field.nullable && !neverNull.has(field.name)) return `the column "${stored(wanted.name)}" may no longer be null`
+    if (!sameType(field.type, wanted.type)) return `the column "${stored(wanted.name)}" has another type`
   }
   for (const field of fields) {
     const ours = topicFields.some(candidate => candidate.name === field.name)
-    if (!ours && !field.nullable) return `the column "${field.name}" was added and may not be null`
+    if (!ours && !field.nullable) return `the column "${stored(field.name)}" was added and may not be null`
     for (const key of Object.keys(field.metadata)) {
       if (key === 'delta.invariants' || key === 'delta.generationExpression' || key.startsWith('delta.identity.')) {
-        return `the column "${field.name}" carries ${key}, which is not supported`
+        return `the column "${stored(field.name)}" carries ${key}, which is not supported`
       }
     }
   }
-  return null
+  // The files of other programs have the order of the schema, and only that order tells `recordKey` from a field of this name.
+  const shown = namesOfColumns(fields.map(({ name }) => stored(name)))
+  const isMisread = ({ name }: DeltaField): boolean => storedName(shown, name) !== stored(name)
+  return topicFields.some(isMisread) ? "a field was moved before the record's columns" : null
+}
+
+const knownNames = new WeakMap<Metadata, RecordNames>()
+
+export function namesOf(metadata: Metadata): RecordNames {
+  return knownNames.getOrInsertComputed(metadata, () => {
+    const stated = metadata.configuration[namesKey]
+    if (!stated) return ''
+    // Another program may have added a column `value`.
+    const shown = namesOfColumns((parseSchema(metadata.schemaString) ?? []).map(({ name }) => name))
+    return namesFor([...yieldedParts(stated), ...yieldedParts(shown).filter(part => part === 'value')])
+  })
+}
+
+/** The names of a table of which only these files are left. */
+export function namesOfFiles(adds: readonly AddFile[]): RecordNames {
+  return namesOfAdd(adds.find(add => namesOfAdd(add) !== '') ?? {})
+}
+
+/** The columns of a table with their internal names, or null if its schema cannot be parsed. */
+export function internalColumnsOf(metadata: Metadata): readonly DeltaField[] | null {
+  const names = namesOf(metadata)
+  return parseSchema(metadata.schemaString)?.map(column => ({ ...column, name: internalName(names, column.name) })) ?? null
+}
+
+/** The reverse of `internalColumnsOf`. */
+export function withColumns(metadata: Metadata, columns: readonly DeltaField[], names = namesOf(metadata)): Metadata {
+  const fields = columns.map(column => ({ ...column, name: storedName(names, column.name) }))
+  const { [namesKey]: _, ...others } = metadata.configuration
+  const configuration = names === '' ? others : { ...metadata.configuration, [namesKey]: names }
+  return { ...metadata, schemaString: JSON.stringify({ type: 'struct', fields }), configuration }
+}
+
+/** Returns `metadata` itself if it has these names. */
+export function withNames(metadata: Metadata, names: RecordNames): Metadata {
+  return names === namesOf(metadata) ? metadata : withColumns(metadata, internalColumnsOf(metadata) ?? [], names)
+}
+
+/** Whether the first rows of a table are still to come, and may choose its names. Columns that a program has added rule that out. */
+export function isUnused(table: { metadata: Metadata; fileCount: number; txns: ReadonlyMap<string, number> }): boolean {
+  return table.fileCount + table.txns.size === 0 && parseSchema(table.metadata.schemaString)?.length === topicFields.length
 }
 
 /** The columns of a schema string, or null if it cannot be parsed. */

@@ -4,6 +4,7 @@
  */
 import { hasPartition } from '../types.ts'
 import type { PartitionRange } from '../types.ts'
+import { namesOfAdd } from '../record-names.ts'
 import type { AddFile, Commit, Txn } from './actions.ts'
 import { appendedSuffix } from './app-ids.ts'
 import { parseStats } from './stats.ts'
@@ -23,7 +24,7 @@ export function partitionOfTxn({ appId }: Txn): number {
 export function shareOf(commit: Commit, shard: PartitionRange | undefined): Commit | null {
   const { bayouShard = 0, bayouJoint } = commit.commitInfo ?? {}
   // Any shard may have to redo the commit that created the table.
-  if (shard === undefined || commit.protocol !== undefined) return commit
+  if (shard === undefined || beginsLog(commit)) return commit
   const txns = commit.txns.filter(txn => hasPartition(shard, partitionOfTxn(txn)))
   // A hand-over cannot be redone in parts. The first shard and the shards with new rows are responsible for all of it.
   if ((shard.first === 0 ? commit.txns : txns).some(({ appId }) => appId.endsWith(appendedSuffix))) return commit
@@ -40,13 +41,18 @@ export function shareOf(commit: Commit, shard: PartitionRange | undefined): Comm
 
 /** The files of a commit that a shard checks. The first commit of a new log has those of all shards. */
 export function filesToCheck(commit: Commit, shard: PartitionRange | undefined): readonly AddFile[] {
-  return shard !== undefined && commit.protocol !== undefined ? addsOf(commit, shard) : (shareOf(commit, shard)?.adds ?? [])
+  return shard !== undefined && beginsLog(commit) ? addsOf(commit, shard) : (shareOf(commit, shard)?.adds ?? [])
+}
+
+/** A later commit of Bayou has a protocol only to add a feature. */
+function beginsLog({ protocol }: Commit): boolean {
+  return protocol !== undefined && protocol.readerFeatures === undefined
 }
 
 function addsOf({ adds }: Commit, shard: PartitionRange): AddFile[] {
   return adds.filter(add => hasPartition(shard, firstPartitionOf(add)))
 }
 
-function firstPartitionOf({ partitionValues, stats }: AddFile): number {
-  return Number(partitionValues['partition'] ?? parseStats(stats).partitions?.min ?? 0)
+function firstPartitionOf({ partitionValues, stats, tags }: AddFile): number {
+  return Number(partitionValues['partition'] ?? parseStats(stats, namesOfAdd({ tags })).partitions?.min ?? 0)
 }

@@ -61,6 +61,7 @@ export class SliceView implements Required<TableFile> {
   get hasUncheckedLevels(): TableFile['hasUncheckedLevels'] { return this.#of.file.hasUncheckedLevels }
   get marks(): TableFile['marks'] { return this.#of.file.marks }
   get hasOnlyColumns(): TableFile['hasOnlyColumns'] { return this.#of.file.hasOnlyColumns }
+  get names(): TableFile['names'] { return this.#of.file.names }
   get current(): TableFile['current'] { return this.#of.file.current }
   get deletionVector(): TableFile['deletionVector'] { return this.#of.file.deletionVector }
   get addedAt(): TableFile['addedAt'] { return this.#of.file.addedAt }

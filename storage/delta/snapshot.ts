@@ -18,6 +18,8 @@ import type { FileSlice } from '../parquet/file-slices.ts'
 import { isOwnDataFile } from '../paths.ts'
 import { parseMarks, typingKey, unmarkedMark, untypedMark } from '../values/auto/marks.ts'
 import { isLackMark } from '../values/lack-marks.ts'
+import { namesOfAdd } from '../record-names.ts'
+import type { RecordNames } from '../record-names.ts'
 import { bytesUpdatedAppId, updatesBackfilledAppId } from './app-ids.ts'
 import { expansionOf, mergedBytesMax, weightOf } from './file-weight.ts'
 import { ForeignFiles, changesRows, copiesRows, isEdit, isOwnCommit, originOf, updatesRows } from './foreign-files.ts'
@@ -36,6 +38,7 @@ import { currentTag } from './table-file.ts'
 import type { TableFile } from './table-file.ts'
 import { asUntyped, hasValuesAsBytes, isTyped, marksOfAdd, stalenessOf, typingOf } from './typing.ts'
 import { unfilledMarksOf } from './unfilled.ts'
+import { namesOf } from './schema.ts'
 
 export type { TableFile }
 
@@ -263,7 +266,7 @@ export class Snapshot implements SnapshotView {
     if (isOwnCommit(commit) && commit.commitInfo?.operation === 'STREAMING UPDATE' && commit.adds.length > 0)
       this.wasLastFlushUntyped = !commit.adds.some(({ path }) => isTyped(this.file(path) ?? {}))
     this.#version = version
-    if (!(yield* changesRows(commit))) return
+    if (!(yield* changesRows(commit, this.#metadata === undefined ? '' : namesOf(this.#metadata)))) return
     this.rowsChangedAt = version
     this.rowsEpoch++
   }
@@ -443,7 +446,7 @@ export class Snapshot implements SnapshotView {
 
   provideRepeating(version: number, adds: readonly AddFile[], replaced: readonly AddFile[]): void {
     const before = new Snapshot()
-    before.absorb({ adds: replaced }, 0)
+    before.absorb({ metadata: this.metadata, adds: replaced }, 0)
     const files = Array.from(before.allFiles(), file => ({ file, slices: before.fileSlices(file) }))
     this.#repeating.unshift({ version, hides: false, keys: adds.map(({ path }) => decodePath(path)), replaced: files })
   }
@@ -533,11 +536,12 @@ export class Snapshot implements SnapshotView {
   }
 
   #add(add: AddFile, addedAt: number, origin: FileOrigin): void {
-    const stated = parseStats(add.stats)
+    const names = this.#metadata === undefined ? namesOfAdd(add) : namesOf(this.#metadata)
+    const stated = parseStats(add.stats, names)
     // Ignore the offsets that appended rows claim: Bayou did not assign them.
     const isNew = this.foreign.added(decodePath(add.path), origin, stated.range.kind === 'known')
     const stats: ReadStats = isNew ? { ...stated, range: { kind: 'none' }, nullOffsets: stated.records } : stated
-    const file = tableFile(add, stats, addedAt, this.columnStatsOf ?? packStats)
+    const file = tableFile(add, stats, addedAt, this.columnStatsOf ?? packStats, names)
     this.mayHaveMisstated ||= file.isMisstated
     const old = this.#files.get(file.key)
     if (old !== undefined) this.#drop(old)
@@ -646,7 +650,7 @@ function ownFirst(files: TableFile[]): TableFile[] {
   return files.length < 2 ? files : files.sort((a, b) => Number(isOwnDataFile(b.key)) - Number(isOwnDataFile(a.key)))
 }
 
-function tableFile(add: AddFile, stats: ReadStats, addedAt: number, columnStatsOf: ColumnStatsOf): TableFile {
+function tableFile(add: AddFile, stats: ReadStats, addedAt: number, columnStatsOf: ColumnStatsOf, names: RecordNames): TableFile {
   const { partitionValues } = add
   const { partitions } = stats
   const isOfOne = partitions !== undefined && partitions.min === partitions.max && partitions.min >= 0
@@ -678,7 +682,8 @@ function tableFile(add: AddFile, stats: ReadStats, addedAt: number, columnStatsO
     isMisstated,
     hasUncheckedLevels: hasUncheckedLevels(add),
     marks: marksOfAdd(add, key),
-    hasOnlyColumns: !hasValuesAsBytes(add.stats ?? ''),
+    hasOnlyColumns: !hasValuesAsBytes(add.stats ?? '', names),
+    names,
     current: add.tags?.[currentTag],
     deletionVector: add.deletionVector ?? null,
     addedAt,
@@ -694,6 +699,7 @@ export const firstTableFile: unknown = tableFile(
   { range: { kind: 'known' } } as ReadStats,
   undefined as never,
   packStats,
+  '',
 )
 
 function sliceOf({ partition, bytes, records, first, last, nullValues, minTimestampMs, maxTimestampMs }: TableFile): FileSlice {

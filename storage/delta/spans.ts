@@ -1,5 +1,6 @@
 /** The ranges of offsets that data files have, by their add actions. */
 import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
+import { namesOfAdd } from '../record-names.ts'
 import type { AddFile } from './actions.ts'
 import { parseStats } from './stats.ts'
 
@@ -15,7 +16,7 @@ export interface Span {
 
 /** Returns a file's offset range in each partition; empty if its add action does not state them. */
 export function spansOf({ partitionValues, stats, tags }: AddFile): readonly Span[] {
-  const { range, partitions } = parseStats(stats)
+  const { range, partitions } = parseStats(stats, namesOfAdd({ tags }))
   if (range.kind !== 'known') return []
   const slices = decodeSlices(tags?.[slicesKey] ?? '')
   if (slices !== null) return slices.map(({ partition, firstOffset, lastOffset }) => ({ partition, first: firstOffset, last: lastOffset }))

@@ -24,7 +24,7 @@ export const untypedCode = 'untyped'
 /** Has `<checksum of a line>=<code>` for each line of `bayou.column.flaws`, since release 0.10.0 changes those lines and not this property. */
 const codesProperty = 'bayou.column.flaw.codes'
 
-const FROM_VALUE = 'read the original data from the value column'
+const FROM_VALUE = 'read the original data from the column valueBytes, or value if there is none'
 /** Release 0.10.0 decides by the problems of `repeated` and `message`, and by the last clause of that of `moved`, so these keep their wording. */
 const lackTexts: Readonly<Record<Exclude<LackReason, 'ids'>, (field: string) => string>> = {
   limit: () =>

@@ -4,6 +4,8 @@
  * row is missed.
  */
 import type { ColumnStats } from '../parquet/format/column-stats.ts'
+import { storedName } from '../record-names.ts'
+import type { RecordNames } from '../record-names.ts'
 import { addColumnStats } from './column-stats.ts'
 
 /** Offsets that a file holds. */
@@ -58,11 +60,12 @@ export interface DataFileStats {
   /** Number of rows without a template; left out for files without typed columns. */
   readonly nullTemplates?: number
   readonly columns?: readonly ColumnStats[]
+  readonly names?: RecordNames | undefined
 }
 
 /** Returns the `stats` string for an add action. */
 export function encodeStats(stats: DataFileStats): string {
-  const { partitions } = stats
+  const { partitions, names = '' } = stats
   const min: Record<string, unknown> = { ...(partitions && { partition: partitions.min }), offset: stats.minOffset }
   const max: Record<string, unknown> = { ...(partitions && { partition: partitions.max }), offset: stats.maxOffset }
   const minTimestamp = isoTimestamp(stats.minTimestampMs)
@@ -79,31 +82,34 @@ export function encodeStats(stats: DataFileStats): string {
     ...(stats.nullTemplates === undefined ? {} : { valueTemplate: stats.nullTemplates }),
   }
   addColumnStats(stats.columns ?? [], min, max, nullCount)
-  return JSON.stringify({ numRecords: stats.numRecords, minValues: min, maxValues: max, nullCount, tightBounds: stats.tightBounds })
+  const stored = (part: object): object => Object.fromEntries(Object.entries(part).map(([name, value]) => [storedName(names, name), value]))
+  const { numRecords, tightBounds } = stats
+  return JSON.stringify({ numRecords, minValues: stored(min), maxValues: stored(max), nullCount: stored(nullCount), tightBounds })
 }
 
 /** Reads a `stats` string. A part that is not as expected is unknown. */
-export function parseStats(stats: string | undefined): ReadStats {
+export function parseStats(stats: string | undefined, names: RecordNames = ''): ReadStats {
   if (stats === undefined || stats === '') return noStats
   try {
-    return statsFromValue(JSON.parse(stats))
+    return statsFromValue(JSON.parse(stats), names)
   } catch {
     return noStats
   }
 }
 
 /** Like `parseStats`, for the parsed document that checkpoints of other writers have as `stats_parsed`. */
-export function statsFromValue(value: unknown): ReadStats {
+export function statsFromValue(value: unknown, names: RecordNames = ''): ReadStats {
+  const of = (kind: string, column: string): unknown => field(field(value, kind), storedName(names, column))
   const records = count(field(value, 'numRecords'))
-  const nullOffsets = count(field(field(value, 'nullCount'), 'offset'))
-  const first = integer(field(field(value, 'minValues'), 'offset'))
-  const last = integer(field(field(value, 'maxValues'), 'offset'))
-  const nullValues = tombstones(records, field(value, 'nullCount'))
-  const nullTimestamps = count(field(field(value, 'nullCount'), 'timestamp'))
-  const minTimestampMs = timestamp(field(field(value, 'minValues'), 'timestamp'))
-  const maxTimestampMs = upperTimestamp(field(field(value, 'maxValues'), 'timestamp'))
-  const [min, max] = [integer(field(field(value, 'minValues'), 'partition')), integer(field(field(value, 'maxValues'), 'partition'))]
-  const hasPartitions = min !== undefined && max !== undefined && field(field(value, 'nullCount'), 'partition') === 0
+  const nullOffsets = count(of('nullCount', 'offset'))
+  const first = integer(of('minValues', 'offset'))
+  const last = integer(of('maxValues', 'offset'))
+  const nullValues = tombstones(records, count(of('nullCount', 'value')), count(of('nullCount', 'valueTemplate')))
+  const nullTimestamps = count(of('nullCount', 'timestamp'))
+  const minTimestampMs = timestamp(of('minValues', 'timestamp'))
+  const maxTimestampMs = upperTimestamp(of('maxValues', 'timestamp'))
+  const [min, max] = [integer(of('minValues', 'partition')), integer(of('maxValues', 'partition'))]
+  const hasPartitions = min !== undefined && max !== undefined && of('nullCount', 'partition') === 0
   const rest = {
     records,
     nullOffsets,
@@ -121,9 +127,7 @@ export function statsFromValue(value: unknown): ReadStats {
 }
 
 /** Counts the rows that have neither a value nor a template. No row has both. */
-function tombstones(records: number | undefined, nulls: unknown): number | undefined {
-  const values = count(field(nulls, 'value'))
-  const templates = count(field(nulls, 'valueTemplate'))
+function tombstones(records: number | undefined, values: number | undefined, templates: number | undefined): number | undefined {
   if (values === undefined || templates === undefined) return values
   return records === undefined ? undefined : Math.max(0, values + templates - records)
 }

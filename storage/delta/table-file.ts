@@ -1,4 +1,5 @@
 /** What a snapshot knows about one data file of a Delta table. */
+import type { RecordNames } from '../record-names.ts'
 import type { DeletionVector, PartitionValues } from './actions.ts'
 import type { PackedStats } from './column-stats.ts'
 import type { OffsetRange } from './stats.ts'
@@ -62,6 +63,8 @@ export interface TableFile {
   readonly marks?: string | undefined
   /** Whether the statistics say that no message is in `value`. */
   readonly hasOnlyColumns?: boolean | undefined
+  /** Those of its table. `columnStats` has the stored names. */
+  readonly names?: RecordNames | undefined
   /** The value of the file's `currentTag`. */
   readonly current?: string | undefined
   /** Names rows that are deleted although they are in the file; null if there are none. */

@@ -1,13 +1,17 @@
 /** The progress of the backfill of a table with the format `auto`. It is computed from the log, so any reader can tell. */
 import { formatHash, parsedWish } from '../values/auto/marks.ts'
-import { leafTypeAt } from '../values/value-fields.ts'
+import { hasValueColumns, leafTypeAt } from '../values/value-fields.ts'
 import type { ValueField } from '../values/value-fields.ts'
 import { isAuto } from '../values/value-formats.ts'
 import { widestOf } from '../values/wider-types.ts'
+import { namesFor, yieldedParts } from '../record-names.ts'
+import type { RecordNames } from '../record-names.ts'
+import type { RecordFormats } from '../values/value-formats.ts'
 import type { Metadata } from './actions.ts'
 import type { TableFile } from './table-file.ts'
 import { isTyped, marksIn, stalenessUnder, typingOf } from './typing.ts'
 import { valueFieldsOf } from './value-columns.ts'
+import { namesOf } from './schema.ts'
 
 export interface TypingProgress {
   /** Files whose rows may lack any column, or have it with an earlier meaning. */
@@ -42,7 +46,9 @@ export function typingProgress({ metadata, files }: Table, config: Parameters<ty
   const stale = files.filter(file => file.range.kind !== 'none' && isStale(file))
   const wishes = typing?.settled === undefined && config?.hasFixedColumns !== true ? tooNarrow(valueFieldsOf(metadata), marksIn(files)) : []
   const changing = [...new Set([...(typing?.swap?.columns ?? []), ...wishes])]
-  const left = typing?.swap === undefined && changing.length === 0 ? stale : files.filter(file => isTyped(file) || isStale(file))
+  const isSwapped = typing?.swap !== undefined || changing.length > 0
+  const left =
+    wantedNames(metadata, config) !== undefined ? files : isSwapped ? files.filter(file => isTyped(file) || isStale(file)) : stale
   const bytes = left.reduce((sum, file) => sum + file.objectBytes, 0)
   const share = bytes === 0 ? 0 : Math.max(0.01, 1 - (typing?.swap?.stagedBytes ?? 0) / bytes)
   return {
@@ -53,6 +59,15 @@ export function typingProgress({ metadata, files }: Table, config: Parameters<ty
     bytes: Math.ceil(bytes * share),
     ...(typing?.problem !== undefined && { problem: typing.problem }),
   }
+}
+
+/** Returns the names that the topic's configs call for, unless the table has them. Without fields, the message is in `value` again. */
+export function wantedNames(metadata: Metadata, config: RecordFormats | undefined): RecordNames | undefined {
+  const names = namesOf(metadata)
+  if (config === undefined || config.format === 'bytes') return names === '' ? undefined : ''
+  if (config.fieldNames === undefined || !hasValueColumns(valueFieldsOf(metadata))) return undefined
+  const wanted = namesFor([...yieldedParts(names), ...config.fieldNames.filter(name => !metadata.partitionColumns.includes(name))])
+  return wanted === names ? undefined : wanted
 }
 
 /**

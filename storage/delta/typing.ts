@@ -11,6 +11,7 @@ import type { Lack } from '../values/lack-marks.ts'
 import type { AddFile, Metadata } from './actions.ts'
 import type { TableFile } from './table-file.ts'
 import { isInFuture } from '../tasks/in-future.ts'
+import type { RecordNames } from '../record-names.ts'
 
 export interface Typing {
   /** A hash of the topic's format configs, or `bytes` if it has no typed columns. Configs that yield the same rows have the same hash. */
@@ -41,6 +42,8 @@ export interface Typing {
 export interface PendingSwap {
   /** The columns that change their type or are dropped, as paths with dots. Null after a change of the format, when any column may. */
   readonly columns: readonly string[] | null
+  /** Set if the table gets other names. The swap then replaces the files without typed columns too, so flushes wait while it is closing. */
+  readonly names?: RecordNames | undefined
   /** The winning types: the JSON types that take the names of columns. They are chosen once per swap. */
   readonly heirs?: readonly CandidateType[] | undefined
   /** Bytes of the files whose replacements are written. Updated only a few times per swap. */
@@ -100,6 +103,10 @@ export function isClosing(metadata: Metadata, nowMs: number): boolean {
   return nowMs < untilMs && !isInFuture(untilMs - CLOSING_MS, nowMs)
 }
 
+export function holdsFlushes(metadata: Metadata, nowMs: number): boolean {
+  return typingOf(metadata)?.swap?.names !== undefined && isClosing(metadata, nowMs)
+}
+
 /** How long a swap stays closing. */
 export const CLOSING_MS = 60_000
 
@@ -124,8 +131,8 @@ export function marksOfAdd({ tags, stats }: AddFile, key: string): string | unde
 }
 
 /** Whether the statistics allow that a message is in the column `value`. A message is stored there if one of its values has no column. */
-export function hasValuesAsBytes(stats: string): boolean {
-  const nulls = /"nullCount":\{[^{}]*?"value":(\d+)/.exec(stats)?.[1]
+export function hasValuesAsBytes(stats: string, names: RecordNames = ''): boolean {
+  const nulls = (names === '' ? /"nullCount":\{[^{}]*?"value":(\d+)/ : /"nullCount":\{[^{}]*?"valueBytes":(\d+)/).exec(stats)?.[1]
   return nulls === undefined || nulls !== /"numRecords":(\d+)/.exec(stats)?.[1]
 }
 

@@ -6,8 +6,10 @@ import { isRepeatedStep, listStep, mapStep } from '../values/repeats.ts'
 import { joinedSqlType, sqlTypeIn, sqlTypeKey } from '../values/sql-types.ts'
 import { groupKind, ownedBy, ownerOf, pathName } from '../values/value-fields.ts'
 import type { ColumnPath, ValueField } from '../values/value-fields.ts'
+import { internalName, namesFor, yieldedParts } from '../record-names.ts'
+import type { RecordNames } from '../record-names.ts'
 import type { Metadata } from './actions.ts'
-import { parseSchema, topicFields } from './schema.ts'
+import { currentProperty, internalColumnsOf, namesOf, parseSchema, topicFields, withColumns } from './schema.ts'
 import type { DeltaField, DeltaType } from './schema.ts'
 
 /** The column with the templates of documents, which belongs to the typed columns. */
@@ -21,7 +23,7 @@ const known = new WeakMap<Metadata, readonly ValueField[]>()
 /** Columns of the table that fields of messages can have; those of the topic schema are not among them. */
 export function valueFieldsOf(metadata: Metadata): readonly ValueField[] {
   return known.getOrInsertComputed(metadata, () => {
-    const columns = parseSchema(metadata.schemaString) ?? []
+    const columns = internalColumnsOf(metadata) ?? []
     const declared = declaredIn(columns)
     return columns
       .filter(({ name }) => !ownNames.has(name) && !isRepeatedStep(name))
@@ -31,8 +33,26 @@ export function valueFieldsOf(metadata: Metadata): readonly ValueField[] {
 
 /** The columns of `valueFieldsOf` that another program added before the first message, or whose type no message can fill. */
 export function declaredFieldsOf(metadata: Metadata): readonly ValueField[] {
-  const names = new Set(Array.from(declaredIn(parseSchema(metadata.schemaString) ?? []), ({ name }) => name))
+  const names = new Set(Array.from(declaredIn(internalColumnsOf(metadata) ?? []), ({ name }) => name))
   return valueFieldsOf(metadata).filter(({ name, type }) => names.has(name) || type === 'other')
+}
+
+/**
+ * Returns the internal name of the column `value` if another program has added it beside `valueBytes`, as one does that appends keys and
+ * values. It then has the messages of appended rows, and belongs to no field.
+ */
+export function addedValueColumnOf(metadata: Metadata): string | undefined {
+  const names = namesOf(metadata)
+  // A current-state table does not state the fields of its columns.
+  if (names === '' || currentProperty in metadata.configuration) return undefined
+  const column = parseSchema(metadata.schemaString)?.find(({ name }) => name === 'value')
+  return column?.type === 'binary' && statedOwner(column) === null ? internalName(names, 'value') : undefined
+}
+
+/** The names of a table as queries see it: an `addedValueColumnOf` does not take the name of the message. */
+export function queriedNamesOf(metadata: Metadata): RecordNames {
+  const names = namesOf(metadata)
+  return addedValueColumnOf(metadata) === undefined ? names : namesFor(yieldedParts(names).filter(part => part !== 'value'))
 }
 
 /** Whether messages of the table were ever flushed as typed columns. */
@@ -46,10 +66,10 @@ const complete = new WeakMap<Metadata, readonly ValueField[]>()
 /** Returns the metadata with further columns, or null if it has all of them. A column that exists keeps its type, unless it `widens`. */
 export function withValueFields(metadata: Metadata, fields: readonly ValueField[], widens = false): Metadata | null {
   if (complete.get(metadata) === fields) return null
-  const before = parseSchema(metadata.schemaString) ?? []
+  const before = internalColumnsOf(metadata) ?? []
   const declared = declaredIn(before)
   const after = merged(hasTemplateColumn(metadata) ? before : [...before, templateField], fields, widens, column => declared.has(column))
-  if (after !== before) return { ...metadata, schemaString: JSON.stringify({ type: 'struct', fields: after }) }
+  if (after !== before) return withColumns(metadata, after)
   complete.set(metadata, fields)
   return null
 }
@@ -70,7 +90,8 @@ export function withSwappedFields(metadata: Metadata, fields: readonly ValueFiel
       const isAnother = field !== undefined && (field.name !== column.name || (statedOwner(column) ?? ownerOf(field)) !== ownerOf(field))
       const type =
         hasMoved || isAnother || (field === undefined && gone.has(pathName(path))) ? null : swappedType(column.type, field?.type, path)
-      return type === null ? [] : [{ ...column, type }]
+      if (type === null) return []
+      return [{ ...column, type: withZone(type, { isLocal: field?.isLocal ?? innermostOf(column.type) === LOCAL }) }]
     })
   const swappedType = (there: DeltaType, wanted: ValueField['type'] | undefined, path: ColumnPath): DeltaType | null => {
     if (typeof wanted === 'string') return wanted === 'other' ? there : wanted
@@ -90,8 +111,8 @@ export function withSwappedFields(metadata: Metadata, fields: readonly ValueFiel
       ? { ...there, elementType: inner }
       : { ...there, keyType: part(there.keyType, 'key') ?? there.keyType, valueType: inner }
   }
-  const columns = swappedFields(parseSchema(metadata.schemaString) ?? [], fields, [])
-  return { ...metadata, schemaString: JSON.stringify({ type: 'struct', fields: columns }) }
+  const columns = swappedFields(internalColumnsOf(metadata) ?? [], fields, [])
+  return withColumns(metadata, columns)
 }
 
 /** The columns that other programs added before the first message. Bayou's typed columns come after the template column. */
@@ -116,7 +137,8 @@ function merged(
     const grown = mergedType(there?.type, type, widens, declared)
     // Another program has dropped a column that no file of ours has.
     if (grown === undefined) continue
-    let column: DeltaField = grown === there?.type ? there : { ...(there ?? { ...newColumn, name }), type: grown }
+    const stored = there === undefined ? withZone(grown, field) : grown
+    let column: DeltaField = grown === there?.type ? there : { ...(there ?? { ...newColumn, name }), type: stored }
     const owner = ownerOf(field)
     if (owner !== null && statedOwner(column) === null && ownerOf(valueField(column, declared)) !== owner)
       column = { ...column, metadata: { ...column.metadata, [ownerKey]: JSON.stringify(owner).slice(1, -1) } }
@@ -164,9 +186,50 @@ function mergedType(there: DeltaType | undefined, type: ValueField['type'], wide
   return { type: 'map', keyType, valueType, valueContainsNull: there?.valueContainsNull ?? true }
 }
 
+const LOCAL = 'timestamp_ntz'
+
+/** The type inside all lists and maps. Other programs may have written anything as a type. */
+function innermostOf(type: DeltaType | undefined): DeltaType | undefined {
+  if (typeof type !== 'object') return type
+  return type?.type === 'array' ? innermostOf(type.elementType) : type?.type === 'map' ? innermostOf(type.valueType) : type
+}
+
+function withInnermost(type: DeltaType, inner: string): DeltaType {
+  if (typeof type === 'string' || type.type === 'struct') return inner
+  return type.type === 'array'
+    ? { ...type, elementType: withInnermost(type.elementType, inner) }
+    : { ...type, valueType: withInnermost(type.valueType, inner) }
+}
+
+function withZone(type: DeltaType, { isLocal }: Pick<ValueField, 'isLocal'>): DeltaType {
+  return isLocal === true && innermostOf(type) === 'timestamp' ? withInnermost(type, LOCAL) : type
+}
+
+const localTimes = new WeakMap<Metadata, readonly string[]>()
+
+/** Returns the `pathName` of each leaf of the type `timestamp_ntz`, whoever has added it. */
+export function localTimesOf(metadata: Metadata): readonly string[] {
+  const pathsIn = (type: DeltaType | undefined, path: ColumnPath): string[] => {
+    if (typeof type !== 'object') return type === LOCAL ? [pathName(path)] : []
+    if (type?.type === 'array') return pathsIn(type.elementType, [...path, listStep, 'element'])
+    if (type?.type === 'map')
+      return [...pathsIn(type.keyType, [...path, mapStep, 'key']), ...pathsIn(type.valueType, [...path, mapStep, 'value'])]
+    return Array.isArray(type?.fields) ? type.fields.flatMap(field => pathsIn(field?.type, [...path, field?.name])) : []
+  }
+  const columns = (): readonly DeltaField[] => (metadata.schemaString.includes(LOCAL) && internalColumnsOf(metadata)) || []
+  return localTimes.getOrInsertComputed(metadata, () => pathsIn({ type: 'struct', fields: columns() }, []))
+}
+
+/** How a file that is rewritten for a table stores its columns. */
+export function storedFormOf(metadata: Metadata): { readonly names: RecordNames; readonly localTimes: readonly string[] } {
+  return { names: namesOf(metadata), localTimes: localTimesOf(metadata) }
+}
+
 function valueField(column: DeltaField, isDeclared: boolean): ValueField {
   const sqlType = sqlTypeIn(column.metadata)
-  const field: ValueField = { name: column.name, type: valueType(column.type, isDeclared), ...(sqlType && { sqlType }) }
+  const isLocal = innermostOf(column.type) === LOCAL
+  const type = valueType(isLocal ? withInnermost(column.type, 'timestamp') : column.type, isDeclared)
+  const field: ValueField = { name: column.name, type, ...(sqlType && { sqlType }), ...(isLocal && { isLocal }) }
   const owner = statedOwner(column)
   return owner !== null ? ownedBy(owner, field) : isDeclared ? { ...field, isDeclared } : field
 }

@@ -21,6 +21,7 @@ import type { StoredPartitionLog } from '../partition/log.ts'
 import type { TableLayout } from '../table-layout.ts'
 import { Slots } from '../tasks/slots.ts'
 import { TimeSlice } from '../tasks/time-slices.ts'
+import type { RecordNames } from '../record-names.ts'
 import { encodeChecked } from './checked-encode.ts'
 import type { RunInput } from './checked-encode.ts'
 import type { FlushObserver } from './flush-observer.ts'
@@ -58,6 +59,7 @@ interface PlannedFile {
   readonly runs: readonly PlannedRun[]
   readonly batches: RunBatches
   readonly layout: TableLayout
+  readonly names?: RecordNames | undefined
   /** Encoding the file takes one of these slots. */
   readonly encodes: Slots
   /** Wraps each wait for the schema registry, so that the flush lends its slot to another topic meanwhile. */
@@ -76,6 +78,8 @@ export interface WriteOptions {
   readonly withoutGone: boolean
   /** Default: that of the table. */
   readonly layout?: TableLayout
+  /** For the first version of a table that replaces a lost one. Other files get the names of their table. */
+  readonly names?: RecordNames
   /** Called when all files are encoded, while the last of them are still being written. */
   readonly encoded?: () => void
   /** The slots for flushes. While this flush waits for the registry, its slot is lent to another topic. */
@@ -124,7 +128,7 @@ export class DataFiles {
    * any more, and the files already written are abandoned.
    */
   async write(shard: FlushedShard, runs: readonly PlannedRun[], options: WriteOptions): Promise<readonly WrittenFile[]> {
-    const { withoutGone, encoded, slots, layout = shard.table.snapshot.layout } = options
+    const { withoutGone, encoded, slots, names, layout = shard.table.snapshot.layout } = options
     const files: WrittenFile[] = []
     const groups = layout.sharesFiles ? sharedGroups(runs, commitBytesMax(shard)) : runs.map(run => [run])
     const batches = this.#batchesOf(groups.flat(), withoutGone)
@@ -132,7 +136,7 @@ export class DataFiles {
     const aside = slots && this.#waits.asideOf(slots, bytes)
     const encodes = groups.length === 1 && bytes <= SMALL_FLUSH_BYTES ? this.#smallEncodes : this.#encodes
     if (bytes > SMALL_FLUSH_BYTES && bytes <= READ_AHEAD_BYTES_MAX) await batches.readAhead()
-    const queue: PlannedFile[] = groups.map(group => ({ runs: group, batches, layout, encodes, aside }))
+    const queue: PlannedFile[] = groups.map(group => ({ runs: group, batches, layout, names, encodes, aside }))
     const paced = groups.length > PROMPT_FILES_MAX ? new PacedPuts(this.#deps.env.clock, FILES_AT_ONCE_OF_MANY) : null
     const isHeld = bytes <= HELD_COMMITS_MAX * commitBytesMax(shard)
     let unencoded = groups.length
@@ -141,7 +145,7 @@ export class DataFiles {
     const onEncoded = (rest: readonly PlannedRun[]): void => {
       if (rest.length === 0 && --unencoded === 0) encoded?.()
       if (rest.length > 0 && errors.length === 0)
-        queue.unshift({ runs: rest, batches: this.#batchesOf(rest, withoutGone), layout, encodes: this.#encodes, aside })
+        queue.unshift({ runs: rest, batches: this.#batchesOf(rest, withoutGone), layout, names, encodes: this.#encodes, aside })
     }
     const work = async (): Promise<void> => {
       for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
@@ -239,7 +243,7 @@ export class DataFiles {
 
   async #encode(
     shard: FlushedShard,
-    { runs, batches, layout, encodes, aside }: PlannedFile,
+    { runs, batches, layout, names, encodes, aside }: PlannedFile,
     request: Pick<EncodeRequest, 'prompt' | 'fileLimits'>,
     workers = shard.encoding.encoderWith(work => encodes.aside(aside?.(work) ?? work)),
   ): Promise<EncodedRuns> {
@@ -255,7 +259,7 @@ export class DataFiles {
         inputs.push({ partition: log.partition, run, batches: read.intact, damaged: read.damaged })
         if (timeSlice.isOver) await timeSlice.next()
       }
-      const encoding = { ...request, compression: options.parquetCompression }
+      const encoding = { ...request, names, compression: options.parquetCompression }
       const checked = await encodeChecked(workers, inputs, layout, encoding, env.clock, problem => observer.trouble(shard, problem))
       for (const [i, lost] of checked.left.entries()) for (const batch of lost) await this.#quarantine(shard, runs[i]!.log, batch)
       const restAt = runs.length - checked.rest.length

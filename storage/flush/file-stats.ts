@@ -9,9 +9,11 @@ import { encodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import { rowBytes } from '../parquet/row-group-sizes.ts'
 import type { WrittenFile } from '../parquet/topic-file-writer.ts'
 import { typingKey } from '../values/auto/marks.ts'
+import { statingNames } from '../record-names.ts'
 
 export function fileStats(file: WrittenFile): string {
   return encodeStats({
+    names: file.names,
     numRecords: file.rows,
     minOffset: file.minOffset,
     maxOffset: file.maxOffset,
@@ -42,6 +44,7 @@ export function addOfFile(
     ...weightTags(bytes, file.unpackedBytes),
     ...(file.nullTemplates !== undefined && levelTags),
     ...(file.marks !== undefined && { [typingKey]: file.marks }),
+    ...statingNames(file.names),
   }
   return {
     path: encodePath(path),

@@ -23,6 +23,7 @@ import { TimeSlice } from '../tasks/time-slices.ts'
 import { joinedCounts } from '../values/as-bytes-reasons.ts'
 import { parsedWish } from '../values/auto/marks.ts'
 import { assertNever } from '../types.ts'
+import { holdsFlushes } from '../delta/typing.ts'
 import { hasCommitMarkers, propose, report } from './cut.ts'
 import type { Cut } from './cut.ts'
 import type { DataFiles, WrittenFile } from './data-files.ts'
@@ -30,7 +31,7 @@ import { addOfFile } from './file-stats.ts'
 import type { FlushObserver } from './flush-observer.ts'
 import { isProgress, planFlush, planUpTo } from './flush-plan.ts'
 import type { FlushPlan, PlannedRun } from './flush-plan.ts'
-import { JointCommits } from './joint-commits.ts'
+import { JointCommits, namesIn } from './joint-commits.ts'
 import type { JointCalls, Part } from './joint-commits.ts'
 import { runRound } from './rounds.ts'
 import type { RoundCalls, RoundsDependencies, StagedPart } from './rounds.ts'
@@ -250,6 +251,7 @@ export class Flusher {
         observer.trouble(shard, 'the table holds more than this process has written: another one has taken over')
         return options.retryMs
       }
+      if (holdsFlushes(shard.table.snapshot.metadata, env.clock.now())) return await shard.table.poll().then(() => HELD_BACK_MS)
       const ahead = await this.#takeAhead()
       if (ahead === null && needsRound(shard)) return 'round'
       const plan = ahead?.plan ?? planFlush(shard.logs, commitBytesMax(shard))
@@ -489,7 +491,8 @@ function sumOfEnds({ logs }: FlushedShard): number {
 
 function changeOf(prepared: Prepared, shard: FlushedShard, deps: FlusherDependencies): TableChange {
   const endOffsets = shard.isSplit ? undefined : endOffsetsOf(shard, prepared.plan)
-  return { commitId: deps.env.uuid(), operation: 'STREAMING UPDATE', removes: [], endOffsets, ...contentOf(prepared, shard, deps) }
+  const content = contentOf(prepared, shard, deps)
+  return { commitId: deps.env.uuid(), operation: 'STREAMING UPDATE', removes: [], endOffsets, ...content, ...namesIn([content]) }
 }
 
 function contentOf({ plan, txns, files }: Prepared, shard: FlushedShard, { env, restoredFromMs }: FlusherDependencies): Part {

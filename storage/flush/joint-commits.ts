@@ -16,6 +16,7 @@ import { withTimeout } from '../tasks/timeout.ts'
 import type { ShardId } from '../types.ts'
 import { fitsInto, joinedFields } from '../values/schema-growth.ts'
 import type { ValueField } from '../values/schema-growth.ts'
+import { namesOfAdd } from '../record-names.ts'
 import type { Shards } from './shard-calls.ts'
 import { commitWhileLed } from './table-position.ts'
 import type { FlushedShard } from './table-position.ts'
@@ -157,15 +158,29 @@ export function jointChange(commitId: string, parts: readonly Part[]): TableChan
     removes: [],
     txns: parts.flatMap(({ txns }) => txns),
     isJoint: true,
+    ...namesIn(parts),
     ...(typed.length > 0 && { columns: typed.reduce<readonly ValueField[]>(joinedFields, []) }),
   }
 }
 
-/** Leaves out parts with the partitions of an earlier one, as from two leaders of a shard, and those with another type for a column. */
+/** The names of the first file. Shards may choose different ones for a table without rows. */
+export function namesIn(parts: readonly Part[]): Pick<TableChange, 'names'> {
+  const first = parts.find(({ adds }) => adds.length > 0)?.adds[0]
+  return first === undefined ? {} : { names: namesOfAdd(first) }
+}
+
+export function hasNames({ adds }: Part, { names }: Pick<TableChange, 'names'>): boolean {
+  return adds.every(add => namesOfAdd(add) === names)
+}
+
+/** Leaves out parts with the partitions of an earlier one, as from two leaders of a shard, and those with other types or names. */
 function compatible(batch: readonly Waiting[]): Waiting[] {
   const appIds = new Set<string>()
   let known: readonly ValueField[] = []
-  return batch.filter(({ part: { txns, columns = [] } }) => {
+  const names = namesIn(batch.map(({ part }) => part))
+  return batch.filter(({ part }) => {
+    const { txns, columns = [] } = part
+    if (!hasNames(part, names)) return false
     const joined = joinedFields(known, columns)
     if (txns.some(({ appId }) => appIds.has(appId)) || !fitsInto(joined, columns) || !fitsInto(joined, known)) return false
     for (const { appId } of txns) appIds.add(appId)

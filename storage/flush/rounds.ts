@@ -15,7 +15,7 @@ import type { ShardId } from '../types.ts'
 import { fitsInto } from '../values/schema-growth.ts'
 import { consistentCut, heldPartitions } from './cut.ts'
 import type { Cut, Proposal, ShardReport, Stretches } from './cut.ts'
-import { jointChange } from './joint-commits.ts'
+import { hasNames, jointChange } from './joint-commits.ts'
 import type { Part } from './joint-commits.ts'
 import type { Shards } from './shard-calls.ts'
 import { commitWhileLed } from './table-position.ts'
@@ -92,8 +92,8 @@ async function flush(
   if (failure !== undefined) return await giveUp(shard, store, parts, failure.reason)
   if (!parts.some(({ isProgress }) => isProgress)) return false
   const joint = jointChange(commitId, parts)
-  // Shards have found a new column with different types. Commit only the column, with one of the types; the next round's files use it.
-  const isMixed = parts.some(({ columns }) => columns !== undefined && !fitsInto(joint.columns!, columns))
+  // Shards have found a new column with different types, or have chosen different names. Commit only one choice for the next round.
+  const isMixed = parts.some(part => !hasNames(part, joint) || (part.columns !== undefined && !fitsInto(joint.columns!, part.columns)))
   const change = isMixed ? { ...joint, commitId: env.uuid(), adds: [], txns: [] } : joint
   const outcome = await commitWhileLed(shard, env, change)
   if (isMixed || outcome.kind !== 'committed') {

@@ -17,6 +17,8 @@ import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
 import { hasValueColumns, keyColumn } from '../values/value-fields.ts'
 import { hasSchemas } from '../values/value-formats.ts'
 import type { AsBytesCounts } from '../values/as-bytes-reasons.ts'
+import { isUnused, namesOf } from '../delta/schema.ts'
+import type { RecordNames } from '../record-names.ts'
 import { GrowingColumns, encodeGrowing } from './growing-columns.ts'
 import type { Aside } from './growing-columns.ts'
 import { TopicSchemas } from './topic-schemas.ts'
@@ -53,6 +55,8 @@ export class TypedEncoding {
   readonly #services: EncodingServices | undefined
   #schemas: TopicSchemas | undefined
   #columns: GrowingColumns | undefined
+  /** The names that the first file has chosen for a table without rows. */
+  #firstNames: RecordNames | undefined
   #failures = 0
   readonly #marks = new Set<string>()
 
@@ -104,17 +108,34 @@ export class TypedEncoding {
   encoderWith(aside: Aside): Encoder {
     const { config, table } = this.#shard
     const { values } = config
-    if (values === undefined || !table.isLoaded) return this.#workers
-    if (this.#services !== undefined && isClosing(table.snapshot.metadata, this.#services.clock.now())) {
-      this.hasNews = true
-      return this.#workers
+    if (!table.isLoaded) return this.#workers
+    const isClosed = this.#services !== undefined && isClosing(table.snapshot.metadata, this.#services.clock.now())
+    this.hasNews ||= values !== undefined && isClosed
+    return this.#named(request => (values === undefined || isClosed ? this.#workers.encode(request) : this.#encode(values, request, aside)))
+  }
+
+  /** Undefined while the next file may choose them. */
+  get #names(): RecordNames | undefined {
+    const { config, table } = this.#shard
+    return config.values?.hasNewLayout === true && isUnused(table.snapshot) ? this.#firstNames : namesOf(table.snapshot.metadata)
+  }
+
+  /** Of the first files of a table, the one that ends first chooses the names. The others are encoded again if they have chosen others. */
+  #named(encode: Encoder['encode']): Encoder {
+    return {
+      encode: async request => {
+        const names = request.names ?? this.#names
+        const file = await encode({ ...request, names, choosesNames: names === undefined })
+        if (names !== undefined || file.rows === 0) return file
+        this.#firstNames ??= file.names ?? ''
+        return this.#firstNames === (file.names ?? '') ? file : await encode({ ...request, names: this.#names })
+      },
     }
-    return { encode: request => this.#encode(values, request, aside) }
   }
 
   /** Returns an encoder with the options with which this file was encoded, so that the same file can be written again. */
-  encoderOf({ values }: EncodedFile): Encoder {
-    return values === undefined ? this.#workers : { encode: request => this.#workers.encode({ ...request, values: values.options }) }
+  encoderOf({ values, names }: EncodedFile): Encoder {
+    return { encode: request => this.#workers.encode({ ...request, names, ...(values && { values: values.options }) }) }
   }
 
   /** Returns null if the records of the topic name no schemas. */

@@ -5,6 +5,7 @@ import type { TableFile } from '../delta/snapshot.ts'
 import type { Bound, Bounds } from '../parquet/format/bounds.ts'
 import { isDecimal } from '../values/decimal-type.ts'
 import type { LeafType } from '../values/leaf-column.ts'
+import { internalName, storedName } from '../record-names.ts'
 import type { ColumnMetrics } from './manifests.ts'
 import type { StatedLeaf } from './schema.ts'
 
@@ -23,24 +24,25 @@ export function metricsOf(file: TableFile, span: PartitionSpan | undefined, leav
     if (leaf?.type !== type) return
     metrics.push({ id: leaf.id, nulls, bounds: bounds && { lower: bytesOf(type, bounds.min), upper: bytesOf(type, bounds.max) } })
   }
-  const { partition, range, minTimestampMs, maxTimestampMs } = file
+  const { partition, range, minTimestampMs, maxTimestampMs, names = '' } = file
+  const leafOf = (part: string): StatedLeaf | undefined => leaves.get(storedName(names, part))
   // Null counts other than 0 may be estimates.
   const none = (nulls: number | undefined): 0 | undefined => (nulls === 0 ? 0 : undefined)
   if (range.kind === 'known') {
     const partitions = partition === null ? span : { first: partition, last: partition }
     // The partition bounds cover only rows that have offsets.
-    if (partitions !== undefined && file.nullOffsets === 0) add(leaves.get('partition'), 'integer', 0, between(partitions))
-    add(leaves.get('offset'), 'long', none(file.nullOffsets), between(range))
+    if (partitions !== undefined && file.nullOffsets === 0) add(leafOf('partition'), 'integer', 0, between(partitions))
+    add(leafOf('offset'), 'long', none(file.nullOffsets), between(range))
   }
   if (isTime(minTimestampMs) && isTime(maxTimestampMs)) {
     const bounds = { min: BigInt(minTimestampMs) * 1000n - 999n, max: BigInt(maxTimestampMs) * 1000n + 999n }
-    add(leaves.get('timestamp'), 'timestamp', none(file.nullTimestamps), bounds)
+    add(leafOf('timestamp'), 'timestamp', none(file.nullTimestamps), bounds)
   }
   const stated = unpackStats(file.columnStats)
   for (const path of statedPaths(file.columnStats)) {
     const name = path.join('\0')
     const leaf = leaves.get(name)
-    if (leaf === undefined || locatingColumns.has(name)) continue
+    if (leaf === undefined || locatingColumns.has(internalName(names, name))) continue
     const { nulls, bounds } = stated(path, leaf.type)
     add(leaf, leaf.type, file.deletionVector === null ? nulls : none(nulls), bounds)
   }

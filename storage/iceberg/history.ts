@@ -142,7 +142,7 @@ async function historyOf(
   for (const change of kept) {
     const { adds, isMerge: _, ...moment } = change
     if (change.operation === 'append') {
-      const added = await filesOf(adds, deps)
+      const added = await filesOf(adds, state, deps)
       if (added.files.some(file => file.records === undefined || dataFileKey('', file) === null)) return null
       checksum = added.files.reduce((sum, { key }) => sum ^ crc32(key), checksum)
       appendedManifests++
@@ -182,9 +182,9 @@ function bounded(changes: readonly Change[], loadsMax: number): readonly Change[
   ]
 }
 
-async function filesOf(adds: readonly AddFile[], { env }: HistoryDependencies): Promise<Files> {
+async function filesOf(adds: readonly AddFile[], { metadata }: TableState, { env }: HistoryDependencies): Promise<Files> {
   const snapshot = new Snapshot()
-  await runInSlices(env.clock, snapshot.absorbInSteps({ adds }, 0))
+  await runInSlices(env.clock, snapshot.absorbInSteps({ metadata, adds }, 0))
   return { files: [...snapshot.allFiles()], partitionSpan: file => snapshot.partitionSpan(file) }
 }
 

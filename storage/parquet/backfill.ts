@@ -7,6 +7,7 @@ import { foreignMark } from '../values/auto/marks.ts'
 import { ValueEncoder } from '../values/value-encoder.ts'
 import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
 import type { ColumnPath } from '../values/value-fields.ts'
+import { localTimesIn } from '../values/local-times.ts'
 import type { RangeReader } from './byte-source.ts'
 import { NotMergeableError } from './errors.ts'
 import { marksOf } from './file-marks.ts'
@@ -114,8 +115,11 @@ export async function backfill(
   writer.marks.add([...values.marks, ...(layout.carried.length > 0 ? [foreignMark] : [])])
   const { unsupported } = typedSchemaOf(file.footer)
   const own = unsupported.filter(name => isEncodedAnew(name, file.footer, values.columns.leaves))
-  const written = await finishMerged(writer, [file], layout, own)
-  const settled = others.settle(values.result())
+  writer.cut()
+  const result = values.result()
+  const localTimes = localTimesIn([...options.table, ...result.added], layout.localTimes)
+  const written = await finishMerged(writer, [file], { ...layout, localTimes }, own)
+  const settled = others.settle(result)
   const filled = settled.filled.filter(name => own.includes(name) || !unsupported.includes(name))
   return { ...written, next: rest.next, ...settled, filled, rederivedRows }
 }

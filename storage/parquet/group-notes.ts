@@ -51,7 +51,7 @@ export class NotedGroups {
   /** Returns null unless `text` was printed for a row group with these columns, sizes and statistics. */
   read(text: string, meta: RowGroup): NotedGroup | null {
     const group = parsedGroup(meta)
-    const places = group.chunks.map(chunk => this.#places.get(JSON.stringify(pathOf(chunk))) ?? -1)
+    const places = group.chunks.map(chunk => this.#places.get(JSON.stringify([chunk.column, ...pathOf(chunk).slice(1)])) ?? -1)
     if (places.length !== this.#leaves.length || places.includes(-1)) return null
     const described = { rows: group.rows, chunks: group.chunks.map((chunk, at) => summaryOf(chunk, this.#leaves[places[at]!]!)) }
     const [level = 0, payloadBytes = 0, sliceBytes = 0, nullHeaders = 0, pagesChecksum = 0] = text.split(',').map(Number)

@@ -7,6 +7,7 @@ import { readFooter } from './byte-source.ts'
 import type { RangeReader } from './byte-source.ts'
 import type { ParquetFooter } from './format/footer.ts'
 import { typedSchemaOf } from './format/typed-schema.ts'
+import { topicFooter } from './format/footer.ts'
 
 export interface MapLeaf {
   readonly type: LeafType
@@ -29,7 +30,7 @@ export function missingLeaves(footer: ParquetFooter, wanted: readonly MapLeaf[])
 }
 
 export async function lacksLeaves(file: RangeReader, wanted: readonly MapLeaf[]): Promise<boolean> {
-  return missingLeaves(await readFooter(file), wanted).length > 0
+  return missingLeaves(await readFooter(file, topicFooter), wanted).length > 0
 }
 
 function outermostMap(path: ColumnPath): string {

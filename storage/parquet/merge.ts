@@ -139,13 +139,13 @@ export async function finishMerged(
   layout: FileLayout & Pauses,
   own: readonly string[] = [],
 ): Promise<WrittenFile> {
-  const written = writer.finish()
+  const written = writer.finish(layout)
   const names = new Set(inputs.flatMap(({ footer }) => (footer.rows === 0 ? [] : typedSchemaOf(footer).unsupported)))
   for (const name of own) names.delete(name)
   if (names.size === 0 || written.parquet === null) return written
   const { carryColumns } = await import('./foreign/other-columns.ts')
   const columnStats = written.columnStats?.filter(({ path }) => !names.has(path[0]!)) ?? []
-  return { ...written, columnStats, parquet: [await carryColumns(written.parquet, inputs, names, layout.compression, layout.pause)] }
+  return { ...written, columnStats, parquet: [await carryColumns(written.parquet, inputs, names, layout)] }
 }
 
 /** Creates buffers for the typed columns of all files, or returns null if there are none. Throws NotMergeableError on a type conflict. */

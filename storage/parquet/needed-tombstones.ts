@@ -10,6 +10,7 @@ import { KeyOffsets } from './key-offsets.ts'
 import { RowGroupReader, spansOf } from './row-group-reader.ts'
 import { isTombstone, keyAt, offsetAt, partitionAt, timestampMsAt } from './row-view.ts'
 import type { RowView } from './row-view.ts'
+import { topicFooter } from './format/footer.ts'
 
 export type TombstoneSearch = {
   /** Memory of the `KeyOffsets`. */
@@ -82,7 +83,7 @@ async function forEachKey(
   withValues: boolean,
   visit: (view: RowView, row: number, key: Uint8Array) => void,
 ): Promise<void> {
-  const footer = await readFooter(file)
+  const footer = await readFooter(file, topicFooter)
   const deleted = file.deletionVector === undefined ? null : new DeletedRows(file.deletionVector, footer.rows)
   let groupStart = 0
   for (const group of footer.rowGroups) {

@@ -4,6 +4,7 @@
  *
  * Source: parquet.thrift (SchemaElement, ConvertedType, TimestampType, Statistics).
  */
+import type { RecordNames } from '../record-names.ts'
 import type { RangeReader } from './byte-source.ts'
 import { findSlices } from './find-slices.ts'
 import type { FileSlice } from './file-slices.ts'
@@ -15,6 +16,8 @@ import type { OpenFile } from './ordered-rows.ts'
 import { offsetAt, timestampMsAt } from './row-view.ts'
 
 export interface OffsetRange {
+  /** Absent if the file has the internal names. */
+  readonly names?: RecordNames
   readonly rows: number
   /** Rows that another program appended without an offset. */
   readonly rowsWithoutOffset: number
@@ -45,6 +48,7 @@ export async function offsetRange(reader: RangeReader, withSlices = false, mayHa
     maxOffset: known.length === 0 ? -1 : Math.max(...known.map(group => group.max)),
     minTimestampMs,
     maxTimestampMs,
+    ...(file.footer.stored && { names: file.footer.stored.names }),
     ...(withSlices ? { slices: (await findSlices(file, mayHaveTombstones)).slices } : {}),
   }
 }

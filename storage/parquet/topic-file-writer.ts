@@ -5,6 +5,8 @@
 import { typingKey } from '../values/auto/marks.ts'
 import { templatesMax } from '../values/typed-columns.ts'
 import type { TypedColumns } from '../values/typed-columns.ts'
+import type { RecordNames } from '../record-names.ts'
+import { pathName } from '../values/value-fields.ts'
 import { FileMarks } from './file-marks.ts'
 import { encodeSlices, slicesKey } from './file-slices.ts'
 import type { FileSlice } from './file-slices.ts'
@@ -47,14 +49,22 @@ export interface FileLayout {
   readonly partitionColumn?: number | undefined
   /** Whether the columns get field ids. Default: true, as all files of a table need them. */
   readonly fieldIds?: boolean
+  /** The names of the file's table. Default: the internal ones. */
+  readonly names?: RecordNames | undefined
+  /** The `pathName` of each leaf whose timestamps are stored without a zone. */
+  readonly localTimes?: readonly string[] | undefined
   /** If set, the file belongs to the table's change data feed, and all its rows record this change. */
   readonly changeType?: ChangeType
 }
+
+export type StoredForm = Pick<FileLayout, 'names' | 'localTimes'>
 
 /** A Parquet file with its statistics for the Delta log. */
 export interface WrittenFile {
   /** The file, in several pieces if it is large; null if there are no rows. The pieces share no memory with anything else. */
   readonly parquet: readonly Uint8Array[] | null
+  /** Absent if it has the internal names. */
+  readonly names?: RecordNames
   readonly rows: number
   /** Memory that all rows take when they are decoded, roughly. */
   readonly unpackedBytes: number
@@ -101,7 +111,8 @@ export class TopicFileWriter {
   /** Codecs in which producers sent the rows, for the footer. */
   readonly codecs = new ProducerCodecs()
   readonly marks = new FileMarks()
-  readonly #layout: Required<Omit<FileLayout, 'changeType' | 'partitionColumn'>> & PageCodec
+  readonly #layout: Required<Omit<FileLayout, 'changeType' | 'partitionColumn' | keyof StoredForm>> & PageCodec
+  readonly #form: StoredForm
   readonly #changeType: ChangeType | undefined
   readonly #beforeCut: (() => void) | undefined
   readonly #page = new PageBuffer()
@@ -139,6 +150,7 @@ export class TopicFileWriter {
       fieldIds: layout.fieldIds ?? true,
     }
     this.#changeType = layout.changeType
+    this.#form = { names: layout.names, localTimes: layout.localTimes }
   }
 
   /** Notes a file whose rows are copied as they are. */
@@ -149,7 +161,7 @@ export class TopicFileWriter {
 
   /** The rows that follow belong to this partition. Partitions must ascend. */
   startPartition(partition: number): void {
-    if (this.columns.payloadBytes >= this.#layout.rowGroupBytes * borderShare) this.#cut()
+    if (this.columns.payloadBytes >= this.#layout.rowGroupBytes * borderShare) this.cut()
     this.columns.startPartition(partition)
   }
 
@@ -167,14 +179,14 @@ export class TopicFileWriter {
 
   /** Appends a row group of another file after the rows so far. It must have the `leaves` of this file, in zstd of this level. */
   addKept(group: WrittenRowGroup, facts: GroupFacts, level: number): void {
-    this.#cut()
+    this.cut()
     this.#add(group, facts, level)
   }
 
   /** Ends the row group if it is full. Call it between rows. It invalidates earlier results of `RowColumns.mark`. */
   cutIfFull(): void {
     const { rowGroupRows, rowGroupBytes } = this.#layout
-    if (this.columns.rows >= rowGroupRows || this.columns.payloadBytes >= rowGroupBytes) this.#cut()
+    if (this.columns.rows >= rowGroupRows || this.columns.payloadBytes >= rowGroupBytes) this.cut()
   }
 
   /**
@@ -184,7 +196,7 @@ export class TopicFileWriter {
   cutAtTemplateLimit(): void {
     const { typed, rows } = this.columns
     if (typed === null || typed.templates.length < templatesMax || this.#outgrowsTemplates) return
-    if (this.takesSmallGroups && isWorthNewTemplates(typed, rows)) this.#cut()
+    if (this.takesSmallGroups && isWorthNewTemplates(typed, rows)) this.cut()
     else this.#outgrowsTemplates = true
   }
 
@@ -219,15 +231,21 @@ export class TopicFileWriter {
     })
   }
 
-  finish(): WrittenFile {
-    this.#cut()
+  /** The argument replaces the layout's, for a file whose rows have decided on its columns. */
+  finish({ names = this.#form.names ?? '', localTimes = this.#form.localTimes }: StoredForm = {}): WrittenFile {
+    this.cut()
+    const local = new Set(localTimes)
+    const withZone = (stats: ColumnStats): ColumnStats =>
+      local.size > 0 && local.has(pathName(stats.path)) ? { ...stats, isLocal: true } : stats
     const keyValues = new Map(this.codecs.keyValues)
     const marks = this.marks.textFor(this.#rows)
     if (marks !== undefined) keyValues.set(typingKey, marks)
     if (this.#notes.some(note => note !== '')) keyValues.set(notesKey, this.#notes.join(' '))
     if (this.#slices.length > 1) keyValues.set(slicesKey, encodeSlices(this.#slices))
     return {
-      parquet: this.#rows === 0 ? null : writeTopicFile(this.#rowGroups, this.#layout.compression, keyValues, this.#layout.fieldIds),
+      parquet:
+        this.#rows === 0 ? null : writeTopicFile(this.#rowGroups, this.#layout.compression, keyValues, this.#layout.fieldIds, names, local),
+      ...(names !== '' && { names }),
       rows: this.#rows,
       unpackedBytes: this.#unpackedBytes,
       minOffset: this.#offsets?.min ?? -1,
@@ -237,7 +255,7 @@ export class TopicFileWriter {
       nullCounts: this.#nulls,
       ...(this.columns.typed?.hasTemplates !== true ? {} : { nullTemplates: this.#rows - this.#templates }),
       ...(this.columns.typed?.hasRaisedLevels === true && { hasRaisedLevels: true }),
-      ...(this.columns.typed !== null && { columnStats: statsOfChunks(this.#rowGroups) }),
+      ...(this.columns.typed !== null && { columnStats: statsOfChunks(this.#rowGroups).map(withZone) }),
       ...(marks !== undefined && { marks }),
       slices: this.#slices,
     }
@@ -251,7 +269,8 @@ export class TopicFileWriter {
     else throw new RangeError(`offset ${slice.firstOffset} of partition ${slice.partition} follows ${last.lastOffset} of ${last.partition}`)
   }
 
-  #cut(): void {
+  /** Ends the row group, if it has rows. */
+  cut(): void {
     const { columns } = this
     if (columns.rows === 0) return
     this.#beforeCut?.()

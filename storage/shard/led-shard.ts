@@ -243,6 +243,7 @@ export class LedShard implements OwningShard, RetainedShard {
     const isOtherwiseTyped =
       formatHash(before.values) !== formatHash(config.values) ||
       before.backfillBytesMax !== config.backfillBytesMax ||
+      before.values?.fieldNames?.join() !== config.values?.fieldNames?.join() ||
       before.values?.hasFixedColumns !== config.values?.hasFixedColumns
     if (isOtherwiseTyped && (isAuto(before.values) || runsBackfills(this)) && this.#mayRewrite) this.maintenance.requestPass()
     if (before.pollIntervalMs === undefined && config.pollIntervalMs !== undefined && this.phase === 'flushing')

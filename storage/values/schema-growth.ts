@@ -9,6 +9,7 @@
  *     const id = schema.column(items.element, 'id', 'long')
  *     const leaf = columns.leaf('long', id.path)
  */
+import { partNamed } from '../record-names.ts'
 import { CandidateTypes } from './auto/candidate-types.ts'
 import { growingMaps, hasIdKeys, isKey, largestStructs } from './crowded-objects.ts'
 import { FieldNode, nodesBelow, shapeName, sizeOf } from './field-node.ts'
@@ -80,6 +81,8 @@ export class ValueSchema {
   /** Whether a field keeps one column while its type widens. */
   readonly widens: boolean
   readonly mayRollBack: boolean
+  /** The top-level fields that are named like a part of the record, and have been null or empty. */
+  readonly blankParts = new Set<string>()
   readonly hasNewRules: boolean
   /** Set once it is certain that a new struct will become text, so that the file is encoded again. */
   losesStructs = false
@@ -158,6 +161,7 @@ export class ValueSchema {
     const known = parent.byField.get(field)
     if (known !== undefined) return known
     const usual = columnName(field, parent === this.root)
+    if (parent === this.root && type === null && partNamed(field) !== undefined) this.blankParts.add(field)
     let name = usual
     // A field whose name is not free, as it differs from another only by case, gets a number.
     for (let n = 2; !isFreeName(parent, name, type); name = `${usual}_${n++}`) {

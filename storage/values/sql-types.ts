@@ -3,7 +3,7 @@
  * in its metadata. For a list or map, that is the type of the innermost values.
  */
 
-/** The type that stores each. `TIMESTAMP` is a time without a zone, stored as if it were in UTC. */
+/** The type that stores each. `TIMESTAMP` is a time without a zone, stored as if it were in UTC unless its column is local (`local-times.ts`). */
 const storedTypes = { TIMESTAMP: 'timestamp', TIME: 'string', INTERVAL: 'string', JSON: 'string' } as const
 
 /** `plain`: the column has had values of several SQL types, such as times with and without a zone, or numbers and codes, so SQL reads it as it is stored. */

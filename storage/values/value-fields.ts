@@ -1,4 +1,5 @@
 /** The typed columns of a table as plain data, their names, and the fields of messages that they belong to. */
+import { partNamed } from '../record-names.ts'
 import type { LeafType } from './leaf-column.ts'
 import { listStep, mapStep } from './repeats.ts'
 import { joinedSqlType } from './sql-types.ts'
@@ -10,13 +11,15 @@ import type { SqlType } from './sql-types.ts'
  */
 export interface ValueField {
   readonly name: string
-  /** `other`: a type that messages cannot fill, such as a time without a zone. */
+  /** `other`: a type that messages cannot fill, such as SMALLINT. */
   readonly type: LeafType | 'other' | readonly ValueField[]
   /** The message field whose values the column holds. Only set if the column's name does not determine it: see `ownerOf`. */
   readonly field?: string
   /** Another program has added the column, and no field has taken it yet. The letter case of that field may differ. */
   readonly isDeclared?: true
   readonly sqlType?: SqlType | undefined
+  /** Whether its timestamps are stored without a zone (`local-times.ts`). If absent, it is as in the table. */
+  readonly isLocal?: boolean
 }
 
 /** What a type with these fields is. */
@@ -59,8 +62,14 @@ export function ownerOf({ name, field, isDeclared }: Omit<ValueField, 'type'>): 
 }
 
 /** Returns the column with `owner` recorded as its field. */
-export function ownedBy(owner: string, { name, type, sqlType }: ValueField): ValueField {
-  return { name, type, ...(ownerOf({ name }) !== owner && { field: owner }), ...(sqlType && { sqlType }) }
+export function ownedBy(owner: string, { name, type, sqlType, isLocal }: ValueField): ValueField {
+  return {
+    name,
+    type,
+    ...(ownerOf({ name }) !== owner && { field: owner }),
+    ...(sqlType && { sqlType }),
+    ...(isLocal !== undefined && { isLocal }),
+  }
 }
 
 /** Whether columns of the same name have the same types and fields, and no field would have two columns. */
@@ -70,6 +79,7 @@ export function fitsInto(fields: readonly ValueField[], more: readonly ValueFiel
   return more.every(other => {
     const known = byName.get(other.name.toLowerCase())
     if (!canJoin(known, other, owners)) return false
+    if (known !== undefined && other.isLocal === (known.isLocal !== true)) return false
     if (known === undefined || known.type === other.type) return true
     if (typeof known.type === 'string' || typeof other.type === 'string') return false
     // Without fields, `other` only names the owner.
@@ -209,6 +219,14 @@ export function columnName(field: string, isTopLevel: boolean): string {
 export function fieldName(column: string): string {
   const field = column.replace(/^value_/i, '')
   return field !== column && isReserved(field) ? field : column
+}
+
+/** Returns the fields whose top-level columns have a prefix, because they are named like a part of the record. */
+export function prefixedFieldsIn(columns: readonly ValueField[]): string[] {
+  return columns.flatMap(column => {
+    const field = fieldName(column.name)
+    return field !== column.name && partNamed(field) !== undefined && (ownerOf(column) ?? field) === field ? field : []
+  })
 }
 
 /** Returns the field whose values of one type a column such as `amount_long` has. */

@@ -35,6 +35,10 @@ export interface RecordFormats {
   readonly hasFixedColumns?: boolean
   /** Set while the journal is below `columnsLevel`. Nothing may then be stored that the previous release would misread. */
   readonly mayRollBack?: boolean
+  /** Set if fields may keep the names of the record's parts (`../record-names.ts`), and times may be stored as local (`local-times.ts`). */
+  readonly hasNewLayout?: boolean
+  /** The names that the topic's config gives to fields, even if the first rows did not have them. */
+  readonly fieldNames?: readonly string[]
 }
 
 /** Whether values or keys have the format `auto`, in which the table is backfilled when its columns no longer match the messages. */

@@ -35,7 +35,7 @@ def without_empty(value):
 
 
 def without_zones(value):
-    """SQL shows the timestamps of Debezium as local times."""
+    """The timestamps of Debezium are local times."""
     if isinstance(value, dict):
         return {name: without_zones(inner) for name, inner in value.items()}
     if isinstance(value, list):
@@ -93,7 +93,7 @@ class Topic:
         if self.random.random() < 0.2:
             ask(f"move {self.name}")
 
-    def difference(self, rows, seen=lambda value: value, is_sql=False):
+    def difference(self, rows, seen=lambda value: value):
         """`rows`: dicts by column. Returns None if they are right."""
         root, is_inferred = self.history.versions[-1], isinstance(self.history, Json)
         got = {(row["partition"], row["offset"]): normal(root, row, is_inferred) for row in rows}
@@ -101,7 +101,7 @@ class Topic:
             return f"{len(rows)} rows for {len(self.sent)} records"
         for place, (_, read) in self.sent.items():
             wanted = normal(root, read(), is_inferred)
-            if is_sql and isinstance(self.history, Connect):
+            if isinstance(self.history, Connect):
                 wanted = without_zones(wanted)
             if seen(got[place]) != seen(wanted):
                 return f"at {place}\n   got {got[place]}\nwanted {wanted}"
@@ -117,7 +117,7 @@ class Topic:
         if number < self.auto_at:
             return
         counts["warned" if warnings else "right"] += 1
-        difference = None if warnings else self.difference(rows, is_sql=True)
+        difference = None if warnings else self.difference(rows)
         assert difference is None, f"{self.name}, step {number}, SQL without a warning: {difference}"
 
     def check_all(self, catalog, duckdb):
@@ -136,7 +136,7 @@ class Topic:
             "PyIceberg": lambda: catalog.load_table(("topics", self.name)).scan().to_arrow().to_pylist(),
         }
         for name, read in readers.items():
-            difference = self.difference(read(), without_empty) if name == "PyIceberg" else self.difference(read(), is_sql=name == "SQL")
+            difference = self.difference(read(), without_empty) if name == "PyIceberg" else self.difference(read())
             assert difference is None, f"{self.name}, {name}: {difference}"
         counts["rows"] += len(rows)
 

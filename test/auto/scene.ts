@@ -10,7 +10,7 @@ import { typingProgress } from '../../storage/delta/typing-progress.ts'
 import { valueFieldsOf } from '../../storage/delta/value-columns.ts'
 import { StorageEngine } from '../../storage/engine/engine.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
-import { footerOf } from '../../storage/parquet/format/footer.ts'
+import { footerOf, topicFooter } from '../../storage/parquet/format/footer.ts'
 import { typedSchemaOf } from '../../storage/parquet/format/typed-schema.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
 import type { ValuesConfig } from '../../storage/partition/types.ts'
@@ -170,7 +170,10 @@ export async function assertVersions(store: MemoryStore, last: number): Promise<
     for (const { path } of commit.removes) live.delete(path)
     for (const add of commit.adds) {
       live.set(add.path, add)
-      const footer = footerOf((await store.get(`${location}/${add.path}`)) ?? assert.fail(`a file of version ${version} is gone`))
+      const footer = footerOf(
+        (await store.get(`${location}/${add.path}`)) ?? assert.fail(`a file of version ${version} is gone`),
+        topicFooter,
+      )
       leaves.set(
         add.path,
         typedSchemaOf(footer).leaves.map(({ path, type }) => [path.join('.'), type] as const),

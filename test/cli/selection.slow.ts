@@ -161,8 +161,7 @@ test('--where tells the fields offset and partition from those of the record', a
   assert.deepEqual(await consume('shadowed', '-w', 'value_offset = 0 AND value_partition = 7'), [2])
   assert.deepEqual(await consume('shadowed', '-w', 'record."offset" = 0'), [0])
   const inSql = await bayou(both(), ['sql', 'SELECT id FROM shadowed AS record WHERE "offset" = 0'])
-  const { code, out } = await bayou(both(), ['consume', 'shadowed', '-w', '"offset" = 0'])
-  assert.deepEqual([inSql.code, code, out], [1, 1, ''])
+  assert.deepEqual([inSql.code, await consume('shadowed', '-w', '"offset" = 0')], [0, [2]])
 })
 
 test('--where finds more matches than one query returns', async () => {

@@ -47,14 +47,17 @@ def typed(type, value):
         return [typed(type[:-2], item) for item in value]
     if type == "BLOB":
         return re.sub(rb"\\x([0-9A-F]{2})", lambda found: bytes.fromhex(found[1].decode()), value.encode())
-    parsers = {"BIGINT": int, "FLOAT": as_float, "DOUBLE": float, "DECIMAL": Decimal, "DATE": date.fromisoformat, "TIMESTAMP": in_utc}
-    return parsers[re.match(r"\w+", type)[0]](value)
+    parsers = {"BIGINT": int, "FLOAT": as_float, "DOUBLE": float, "DECIMAL": Decimal, "DATE": date.fromisoformat, "TIMESTAMP": datetime.fromisoformat}
+    return in_utc(parsers[re.match(r"\w+", type)[0]](value))
 
 
-def in_utc(text):
-    """SQL shows a local time without a zone, and the other readers as UTC."""
-    time = datetime.fromisoformat(text)
-    return time.replace(tzinfo=time.tzinfo or timezone.utc)
+def in_utc(value):
+    """Readers show a local time without a zone, and the model has it in UTC."""
+    if isinstance(value, datetime):
+        return value.replace(tzinfo=value.tzinfo or timezone.utc)
+    if isinstance(value, dict):
+        return {name: in_utc(inner) for name, inner in value.items()}
+    return [in_utc(item) for item in value] if isinstance(value, list) else value
 
 
 def flaws_in(properties):
@@ -63,7 +66,7 @@ def flaws_in(properties):
 
 def delta_rs(broker, topic):
     table = DeltaTable(path_of(broker, topic))
-    return Found(table.to_pyarrow_table().to_pylist(), flaws_in(table.metadata().configuration))
+    return Found(in_utc(table.to_pyarrow_table().to_pylist()), flaws_in(table.metadata().configuration))
 
 
 def pyiceberg(broker, topic):
@@ -74,12 +77,12 @@ def pyiceberg(broker, topic):
         assert "differs from its source" in str(error), error
         return delta_rs(broker, topic)
     assert not flaws_in(table.properties), table.properties
-    return Found(table.scan().to_arrow().to_pylist(), [])
+    return Found(in_utc(table.scan().to_arrow().to_pylist()), [])
 
 
 def without_properties(read):
     """For a reader that does not show the properties of a table."""
-    return lambda broker, topic: Found(read(broker, path_of(broker, topic)).to_pylist(), flaws_in(DeltaTable(path_of(broker, topic)).metadata().configuration))
+    return lambda broker, topic: Found(in_utc(read(broker, path_of(broker, topic)).to_pylist()), flaws_in(DeltaTable(path_of(broker, topic)).metadata().configuration))
 
 
 # SQL sees every change that the topic has. The others see a change once it is merged into the table.

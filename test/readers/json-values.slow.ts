@@ -174,7 +174,7 @@ describe('topics of JSON messages', { skip: noDeltaReaders }, () => {
     await produce(whole)
     for (const value of fractions) await produce([value])
     for (const engine of engines) {
-      const sql = `SELECT sum(fee['net']), CAST(min(serial) AS VARCHAR), count(value) FROM {} WHERE country = 'S0'`
+      const sql = `SELECT sum(fee['net']), CAST(min(serial) AS VARCHAR), count("valueBytes") FROM {} WHERE country = 'S0'`
       assert.deepEqual(await reader.query(engine, table, sql), [[-99.5, '9007199254740993', 0]])
     }
     assert.partialDeepStrictEqual(broker.log, [{ topic: 'fees', columns: 1 }])
@@ -226,7 +226,7 @@ describe('topics of JSON messages', { skip: noDeltaReaders }, () => {
     await create('samples', 'none:text')
     const values = ['{"l":[{"n":[1,2]},{"n":[]}]}', '{"l":[{"n":[0.5]}]}']
     for (const value of values) await produce([value])
-    assert.deepEqual(await reader.query('duckdb', table, 'SELECT sum(list_sum(l[1].n)), count(value) FROM {}'), [[3.5, 0]])
+    assert.deepEqual(await reader.query('duckdb', table, 'SELECT sum(list_sum(l[1].n)), count("valueBytes") FROM {}'), [[3.5, 0]])
     hinted.set(topic, values)
   })
 

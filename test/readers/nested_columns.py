@@ -11,7 +11,7 @@ import pyarrow.parquet as pq
 from deltalake import DeltaTable, write_deltalake
 from deltalake.exceptions import DeltaError
 
-OWN = {'partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers', 'valueTemplate'}
+OWN = {'partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'valueBytes', 'headers', 'valueTemplate'}
 
 
 def plain(value):

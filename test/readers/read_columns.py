@@ -6,7 +6,7 @@ import duckdb
 import polars
 from deltalake import DeltaTable
 
-OWN = {'partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers', 'valueTemplate'}
+OWN = {'partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'valueBytes', 'headers', 'valueTemplate'}
 
 
 def columns(table):

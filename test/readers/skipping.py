@@ -83,7 +83,7 @@ def answers(path, kind, op, value):
 
 
 differences = []
-columns = [(path, kind) for path, kind in leaves(whole.schema) if path[0] not in ("partition", "timestampType", "key", "value")]
+columns = [(path, kind) for path, kind in leaves(whole.schema) if path[0] not in ("partition", "timestampType", "key", "value", "valueBytes")]
 for n in range(int(count)):
     path, kind = columns[n % len(columns)]
     # PyIceberg takes an infinite FLOAT in a filter for a number that no row has.

@@ -103,7 +103,7 @@ class Topic:
         until('the backfill', lambda: self.values(1) and 'retype' in next(iter(DeltaTable(self.path).history(1))).get('operationParameters', {}))
 
     def whole_offsets(self):
-        return sorted(row[0] for row in read_delta.query('deltalake', self.path, None, 'SELECT "offset" FROM {} WHERE value IS NOT NULL')[0])
+        return sorted(row[0] for row in read_delta.query('deltalake', self.path, None, 'SELECT "offset" FROM {} WHERE "valueBytes" IS NOT NULL')[0])
 
 
 def record(name, *fields):
@@ -121,7 +121,7 @@ def avro():
         ('either', ['null', 'long', 'string']),
     ]
     order = {'id': 1, 'timestamp': NOON, 'state': 'PAID', 'items': [{'price': Decimal('-1.50'), 'note': None}, {'price': Decimal('300.00'), 'note': 'é'}], 'sizes': {'a': 2**60}, 'either': 'x'}
-    row = {**order, 'timestamp': None, 'value_timestamp': NOON, 'either': {'string': 'x'}}
+    row = {**order, 'either': {'string': 'x'}}
     topic = Topic('orders')
     serialize = AvroSerializer(registry, json.dumps(record('Order', *fields)))
     topic.produce(serialize(order, topic.value))
@@ -168,7 +168,7 @@ def keys():
     key = AvroSerializer(registry, json.dumps(record('Key', ('id', 'long'))))({'id': 42}, topic.key)
     value = AvroSerializer(registry, '"string"')('Ann', topic.value)
     topic.produce(value, key)
-    topic.append({'keyFields': {'id': 42}, 'value_value': 'Ann'}, {'keyFields': {'id': 42}})
+    topic.append({'keyFields': {'id': 42}, 'value': 'Ann'}, {'keyFields': {'id': 42}})
     messages = topic.messages(3)
     assert [(message.key(), message.value()) for message in messages] == [(key, value), (key, value), (key, None)]
     assert len({message.partition() for message in messages}) == 1

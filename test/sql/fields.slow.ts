@@ -388,11 +388,13 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect('SELECT sum(watts) FROM stopped', [[2.5]])
   })
 
-  test('a column of the record says that it hides a field', async () => {
+  test('a column of the record says that it hides a field, unless the field has got its name', async () => {
     for (const format of ['bytes', 'json']) {
       await create(`hidden_${format}`, format)
       await send(`hidden_${format}`, '{"offset":7,"key":"k","valueTemplate":1,"__delta_bayou_file":2,"document":3}')
-      await expect(`SELECT "offset", decode(key) FROM hidden_${format}`, [[0, '0']], /"offset" of the messages is "value_offset"/)
+      const hiding = `SELECT "offset", decode(key) FROM hidden_${format}`
+      if (format === 'bytes') await expect(hiding, [[0, '0']], /"offset" of the messages is "value_offset"/)
+      else await expect(hiding, [[7, '0']])
       const sql = `SELECT value_offset, value_key, value_valueTemplate, value___delta_bayou_file, document FROM hidden_${format}`
       await expect(sql, [[7, 'k', 1, 2, 3]], ...(format === 'bytes' ? [fromJson] : []))
     }

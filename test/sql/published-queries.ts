@@ -1,5 +1,5 @@
 /** Queries that were written from what the sets are about, before their tables were seen. */
-export const queries = {
+const published = {
   hooks: [
     `SELECT event, count(*) FROM hooks GROUP BY event`,
     `SELECT action, count(*) FROM hooks WHERE event = 'issues' GROUP BY 1`,
@@ -166,5 +166,40 @@ export const queries = {
     `SELECT count(*) FROM features WHERE status.support.chrome = status.support.edge`,
     `SELECT left(status.baseline_low_date::VARCHAR, 4), count(*) FROM features GROUP BY 1`,
     `SELECT count(DISTINCT name) FROM features`,
+  ],
+}
+
+/** The set `films` has the movies with these other names, which are those of the record's columns. */
+export const filmNames: Readonly<Record<string, string>> = {
+  Title: 'key',
+  'IMDB Rating': 'value',
+  'US Gross': 'offset',
+  'Release Date': 'timestamp',
+  'Major Genre': 'partition',
+  Director: 'headers',
+}
+
+const forFilms = (sql: string): string =>
+  Object.entries(filmNames).reduce(
+    (text, [name, other]) => text.replaceAll(new RegExp(`"?${name}"?`, 'g'), `"${other}"`),
+    sql.replaceAll('movies', 'films'),
+  )
+
+export const queries = {
+  ...published,
+  films: published.movies.map(forFilms),
+  readings: [
+    `SELECT count(*), avg(value), max(timestamp) FROM readings`,
+    `SELECT timestamp::DATE AS day, count(*) FROM readings GROUP BY day`,
+    `SELECT date_trunc('hour', timestamp), max(value) FROM readings WHERE timestamp >= '2018-02-06' GROUP BY 1`,
+    `SELECT key, value FROM readings ORDER BY timestamp DESC, key LIMIT 5`,
+    `SELECT key FROM readings WHERE key LIKE 'ak%' AND value > 4`,
+    `SELECT partition, min("offset"), count(*) FROM readings GROUP BY ALL`,
+    `SELECT headers.status, count(*) FROM readings GROUP BY 1`,
+    `SELECT partition, arg_max(value, timestamp) FROM readings WHERE partition = 'us' GROUP BY 1`,
+    `SELECT key, value - lag(value) OVER (ORDER BY timestamp, key) FROM readings WHERE value >= 5`,
+    `SELECT count(*) FROM readings a JOIN readings b USING (key) WHERE a.value = b.value`,
+    `SELECT count(*) FROM readings r WHERE value > (SELECT avg(value) FROM readings WHERE partition = r.partition)`,
+    `WITH strong AS (FROM readings WHERE value > 5) SELECT key, timestamp FROM strong`,
   ],
 }

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { jsonValue } from '../../src/sql/child/json-values.ts'
 import { apiAt, startCluster, urlOf } from '../admin/support.ts'
 import { root } from '../support/source-scan.ts'
-import { queries } from './published-queries.ts'
+import { filmNames, queries } from './published-queries.ts'
 import { connection, patient, rowsOf, tempFolder } from './support.ts'
 
 const packages = join(execFileSync(join(root, 'test/support/real-json.sh'), { encoding: 'utf8' }).trim(), 'node_modules')
@@ -20,6 +20,17 @@ const sets: Record<keyof typeof queries, object[]> = {
   ),
   movies: read('vega-datasets/data/movies.json'),
   quakes: read('vega-datasets/data/earthquakes.json').features,
+  films: read('vega-datasets/data/movies.json').map(movie =>
+    Object.fromEntries(Object.entries(movie).map(([name, value]) => [filmNames[name] ?? name, value])),
+  ),
+  readings: read('vega-datasets/data/earthquakes.json').features.map(({ id, properties: { time, mag, tz, net, status } }) => ({
+    key: id,
+    timestamp: new Date(time).toISOString(),
+    value: mag,
+    offset: tz,
+    partition: net,
+    headers: { status },
+  })),
   cars: read('vega-datasets/data/cars.json'),
   countries: read('world-countries/countries.json'),
   features: Object.entries(read('web-features/data.json').features).map(([id, feature]) => ({ id, ...feature })),
@@ -33,7 +44,7 @@ function canonical(value: unknown, isJson = false): unknown {
     return Object.fromEntries(Object.entries(value).flatMap(([name, member]) => (member === null ? [] : [[name, canonical(member)]])))
   if (typeof value === 'number' || /^-?\d+(\.\d+)?$/.test(String(value))) return Number(value).toPrecision(10)
   // A text column has a boolean among its texts as a text.
-  return value === null ? null : String(value).replace(/^(\d{4}-.*T.*)Z$/, '$1')
+  return value === null ? null : String(value as string | boolean).replace(/^(\d{4}-.*T.*)Z$/, '$1')
 }
 
 const sorted = (rows: unknown[][], types: string[]) =>

@@ -24,6 +24,14 @@ async function create(name: string, messages: Message[], configs = {}): Promise<
   await send(name, ...messages)
 }
 
+/** The message gets its columns by a backfill, so the record's columns keep their names. */
+async function createLate(topic: string, message: string): Promise<void> {
+  await create(topic, [message], { 'bayou.value.format': 'bytes' })
+  await rowsOf(api, `SELECT count(*) FROM ${topic}`)
+  await api.call('PATCH /topics/:topic/configs', { topic, configs: { 'bayou.value.format': 'auto' } })
+  await cluster.sync()
+}
+
 async function expect(sql: string, ...rows: unknown[][]): Promise<void> {
   assert.deepEqual(await rowsOf(api, sql), rows, sql)
 }
@@ -354,7 +362,7 @@ test('spellings of a name are one field, unless a message has both', async () =>
 })
 
 test('an ambiguous name is refused, with a statement for each meaning', async () => {
-  await create('events', ['{"id":1,"timestamp":"2020-05-01T10:00:00Z","offset":7}'])
+  await createLate('events', '{"id":1,"timestamp":"2020-05-01T10:00:00Z","offset":7}')
   for (const sql of [
     "SELECT count(*) /* é */ FROM events WHERE timestamp < '2021-01-01'",
     `SELECT count(e.id) FROM events AS e WHERE e."timestamp" < '2021-01-01';`,
@@ -373,7 +381,7 @@ test('an ambiguous name is refused, with a statement for each meaning', async ()
 })
 
 test('a name of an inner query or a lambda is not ambiguous in the table around it', async () => {
-  await create('readings', ['{"id":1,"timestamp":"2020-05-01T10:00:00Z","key":"b","value":7}'])
+  await createLate('readings', '{"id":1,"timestamp":"2020-05-01T10:00:00Z","key":"b","value":7}')
   await create('sensors', ['{"id":1}'])
   for (const sql of [
     "SELECT count(*) FROM readings WHERE id IN (SELECT id FROM sensors WHERE timestamp > '2021-01-01')",

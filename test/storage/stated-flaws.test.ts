@@ -73,5 +73,5 @@ test('the problems by which release 0.10.0 decides keep their wording', () => {
 test('the doctor shows the problem and the remedy', () => {
   const [finding] = findingOfFlaws('table.flaws', 'orders', 'Summary', [flawOf('number').text])
   assert.equal(finding!.message, `Summary: some numbers in ${quoted} do not fit the column type, and are missing or rounded.`)
-  assert.equal(finding!.advice, 'Suggested fix: read the original data from the value column.')
+  assert.equal(finding!.advice, 'Suggested fix: read the original data from the column valueBytes, or value if there is none.')
 })

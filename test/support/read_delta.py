@@ -96,10 +96,19 @@ def delta_table(table, version=None):
     return DeltaTable(table, version=version, storage_options=options_for(table))
 
 
+def record_columns(engine, table, version=None):
+    """The column of each part of the record. They come first, whatever their names are."""
+    if engine == "duckdb":
+        names = [name for name, *_ in query(engine, table, version, "DESCRIBE SELECT * FROM {}")[0]]
+    else:
+        names = [field.name for field in delta_table(table, version).schema().fields]
+    return dict(zip(("partition", "offset", "timestamp", "timestampType", "key", "value", "headers"), names))
+
+
 # DuckDB turns timestamps into Python's only with a package that is not here.
 COLUMNS = {
-    "deltalake": '"partition", "offset", "timestamp", "timestampType", "key", "value", "headers"',
-    "duckdb": '"partition", "offset", epoch_ms("timestamp"), "timestampType", "key", "value", "headers"',
+    "deltalake": '"{partition}", "{offset}", "{timestamp}", "{timestampType}", "{key}", "{value}", "{headers}"',
+    "duckdb": '"{partition}", "{offset}", epoch_ms("{timestamp}"), "{timestampType}", "{key}", "{value}", "{headers}"',
 }
 SUMMARY = 'SELECT "partition", count(*), count(DISTINCT "offset"), min("offset"), max("offset") FROM {} {} GROUP BY "partition" ORDER BY 1'
 
@@ -144,7 +153,8 @@ def count(engine, table, version=None, where=None):
 
 def rows_of(engine, table, version=None, where=None):
     condition = f" WHERE {where}" if where else ""
-    rows, _ = query(engine, table, version, f"SELECT {COLUMNS[engine]} FROM {{}}{condition} ORDER BY 1, 2")
+    columns = COLUMNS[engine].format(**record_columns(engine, table, version))
+    rows, _ = query(engine, table, version, f"SELECT {columns} FROM {{}}{condition} ORDER BY 1, 2")
 
     def raw(value):
         return None if value is None else base64.b64encode(bytes(value)).decode()
@@ -190,6 +200,7 @@ def append(engine, table, partition, values):
             "headers": pa.array([None] * len(values), pa.list_(pa.struct([("key", pa.string()), ("value", pa.binary())]))),
         }
     )
+    data = data.rename_columns(record_columns(engine, table))
     if engine == "duckdb":
         con = duckdb_connection()
         con.register("incoming", data)

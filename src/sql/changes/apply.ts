@@ -195,7 +195,11 @@ export async function readStep(stepParts: StepParts): Promise<ReadStep> {
   const columns = all.filter(({ field }) => !dropped.has(field.name))
   const fields = columns.map(({ field }) => field)
   const records = files.length === 0 ? null : recordsOf(files, source, columns, shape)
-  const facts = { ...followed, ...formatFactsOf(stored.facts, shape, columns, values === undefined || values.format === 'bytes') }
+  const facts = {
+    ...followed,
+    names: shape.names,
+    ...formatFactsOf(stored.facts, shape, columns, values === undefined || values.format === 'bytes'),
+  }
   const earlierNames = read.leftOut.map(name => [name, earlierNamesOf(name, facts)] as const).filter(([, names]) => names.length > 0)
   return {
     ...read,
@@ -260,7 +264,7 @@ async function notesOf(job: Job, id: string, { store }: Source, stored: Stored, 
   if (bytes === null) return null
   const path = `${id} notes.parquet`
   await writeFile(join(job.folder, path), bytes)
-  return `SELECT ${placeColumn}, ${noteValuesOf(columns)} FROM ${rowsOfFiles([path], [...stored.columns, ...storedColumns, ...noteColumns])}`
+  return `SELECT ${placeColumn}, ${noteValuesOf(columns)} FROM ${rowsOfFiles([path], notedColumnsOf(stored))}`
 }
 
 /**
@@ -268,12 +272,17 @@ async function notesOf(job: Job, id: string, { store }: Source, stored: Stored, 
  * numbers in `placeColumn` follow those of the notes.
  */
 async function takeAside(job: Job, id: string, aside: SetAside, stored: Stored, columns: readonly NextColumn[]): Promise<string> {
-  const rows = rowsOfFiles(aside.paths, [...stored.columns, ...storedColumns, ...noteColumns, rangeColumn])
+  const rows = rowsOfFiles(aside.paths, [...notedColumnsOf(stored), rangeColumn])
   const select = `SELECT ${noteValuesOf(columns)} FROM ${rows} WHERE ${rangeColumn.name} BETWEEN ${aside.first} AND ${aside.last}`
   await job.execute(
     `CREATE OR REPLACE TABLE ${asideOf(id)} AS SELECT ${2 ** 31} + row_number() OVER () AS ${placeColumn}, * FROM (${select})`,
   )
   return `FROM ${asideOf(id)}`
+}
+
+/** Only Bayou reads notes, so they have the internal names. */
+function notedColumnsOf({ columns }: Stored): DeltaField[] {
+  return [...columns.map(column => ({ ...column, physicalName: column.name })), ...storedColumns, ...noteColumns]
 }
 
 function noteValuesOf(columns: readonly NextColumn[]): string {

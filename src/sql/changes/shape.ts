@@ -13,12 +13,17 @@ import { structIn } from '../declared-decimals.ts'
 import { isKeyStruct, isOwnName } from '../fields/columns.ts'
 import { folded, identifier, literal, typeText } from '../sql-text.ts'
 import { unpacked } from '../wide-structs.ts'
+import { storedName } from '../../../storage/record-names.ts'
+import type { RecordNames } from '../../../storage/record-names.ts'
+import { queriedNamesOf } from '../../../storage/delta/value-columns.ts'
 import { hiddenPrefix, nullAs } from './columns.ts'
 
 export interface Shape {
   readonly kind: NonNullable<Facts['shape']>
   /** `value` is a SQL expression over a row of the topic's table. */
   readonly columns: readonly { readonly field: DeltaField; readonly value: string }[]
+  /** Set if the columns are stored with other names. */
+  readonly names?: RecordNames | undefined
   /** Helper expressions that the values need besides the columns of the topic's table (`wide-structs.ts`). */
   readonly parts?: readonly string[]
 }
@@ -44,8 +49,9 @@ export function shapeOf(metadata: Metadata, fields: readonly DeltaField[], isDat
   // After a change of the topic's format, its table keeps the columns in which no row has a value. So fields of a Debezium envelope may be
   // left over, and they do not count as fields of a flattened row.
   const hasRowFields = flattened.some(({ name }) => !envelopeFields.has(name) && name !== 'payload')
-  if (isDatabase && envelopesOf(metadata).length === 0 && hasRowFields) return { kind: 'flattened', columns: flattened.map(named) }
-  return { kind: 'records', columns: fields.filter(({ name }) => name !== templateColumn).map(named) }
+  const names = queriedNamesOf(metadata) || undefined
+  if (isDatabase && envelopesOf(metadata).length === 0 && hasRowFields) return { kind: 'flattened', names, columns: flattened.map(named) }
+  return { kind: 'records', names, columns: fields.filter(({ name }) => name !== templateColumn).map(named) }
 }
 
 /**
@@ -84,6 +90,12 @@ export interface NextColumn {
  */
 export function nextColumns(stored: readonly DeltaField[], shape: Shape): NextColumn[] {
   const wanted = new Map(shape.columns.map(column => [folded(column.field.name), column]))
+  const plain = ({ name, type, sqlType }: DeltaField): DeltaField => ({
+    name,
+    physicalName: storedName(shape.names ?? '', name),
+    type,
+    ...(sqlType && { sqlType }),
+  })
   const winners = winnersAmong(stored, wanted)
   const taken = new Set(stored.map(({ name }) => folded(name)))
   const leaving = new Set(winners.values())
@@ -149,7 +161,7 @@ export function formatFactsOf(
 export function changesStored(columns: readonly NextColumn[]): boolean {
   return columns.some(
     ({ field, from, winner }) =>
-      winner !== undefined || (from !== null && (from.name !== field.name || typeText(from.type) !== typeText(field.type))),
+      winner !== undefined || (from !== null && (from.physicalName !== field.physicalName || typeText(from.type) !== typeText(field.type))),
   )
 }
 
@@ -161,10 +173,6 @@ export function storedValue({ field, from, winner }: NextColumn): string {
   )
   if (values.length === 0) return nullAs(field)
   return `${values.length === 1 ? values[0] : `coalesce(${values.join(', ')})`} AS ${identifier(field.name)}`
-}
-
-function plain({ name, type, sqlType }: DeltaField): DeltaField {
-  return { name, physicalName: name, type, ...(sqlType && { sqlType }) }
 }
 
 /**

@@ -42,7 +42,14 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     assertReading(node)
     const path = node.qualified_name?.path ?? []
     if (node.type === 'BASE_TABLE' && !namesCte(path, ctes))
-      references.push({ path, start: 0, end: 0, ...syntax.spanOf(node), hasAlias: 'alias' in node })
+      references.push({
+        path,
+        start: 0,
+        end: 0,
+        ...syntax.spanOf(node),
+        hasAlias: 'alias' in node,
+        ...(folded(node.alias ?? '') === recordAlias && { isRecord: true }),
+      })
     // A common table expression is visible in those after it, and in itself only on the recursive side.
     let visible = ctes
     for (const { key, value } of node.cte_map?.map ?? []) {

@@ -42,6 +42,7 @@ export interface Query {
   readonly sources: readonly QuerySource[]
   /** Set for a plan without `rules`: rows get the key and the headers of their record unless the query sets them. */
   readonly copiesParts?: boolean
+  readonly fieldNames?: Plan['fieldNames']
 }
 
 /** Committed batches of one partition. */

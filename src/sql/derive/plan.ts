@@ -170,6 +170,11 @@ export interface Plan extends Compiled, Pick<RowShape, 'sqlTypes'> {
   readonly rules?: Rules
   /** In the order of `Derivation.sources`. */
   readonly sources: readonly SourcePlan[]
+  /**
+   * The names of the record's parts, in lower case, that belonged to fields in all sources when the query was set. Absent in plans of
+   * releases before 0.12.0, for which `recordKey` is a name like any other.
+   */
+  readonly fieldNames?: readonly string[] | undefined
   /** By source: the outline of its rows. Absent if the query sets `value`, or if only rows can tell the type of a field. */
   readonly outlines?: readonly Outline[]
   /** The query reads a Protobuf field that declares a default. Absent without `rules`, because such a topic stops at the upgrade. */

@@ -60,7 +60,9 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
     if (!plan.isChecked && hasDecodedFields(fields) && (copies ?? texts) !== undefined)
       return 'its rows have recursive fields as Base64, and this release writes them as JSON'
   }
-  const compiled = await job.derive('compile', { sql, sources, copiesParts: plan.rules === undefined }).catch(undefinedIfInvalid)
+  const compiled = await job
+    .derive('compile', { sql, sources, fieldNames: plan.fieldNames, copiesParts: plan.rules === undefined })
+    .catch(undefinedIfInvalid)
   // A query from before the rules goes on reading the record when messages get a field with the name of one of its parts.
   const stored = plan.rules === undefined ? plan.sources.map(source => ({ ...source, bare: undefined })) : plan.sources
   const kept = { ...plan, sources: stored, ...compilerMarks, ...(hasHadOtherKeys(derivation) && { hadOtherKeys: true as const }) }

@@ -10,6 +10,7 @@ import { parsedLack } from '../../../storage/values/lack-marks.ts'
 import type { Lack } from '../../../storage/values/lack-marks.ts'
 import { fileColumn } from '../calls.ts'
 import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
+import { storedName } from '../../../storage/record-names.ts'
 import { isMissedBy, leavesOf, messageColumns } from './columns.ts'
 import type { ColumnPlace } from './columns.ts'
 import type { TopicView } from './topic-view.ts'
@@ -85,8 +86,11 @@ export function valuesOf({ records = Infinity, nullValues = 0 }: TableFile): num
 
 /** The files of a current-state table count their values differently. */
 function mayHaveBytes(file: TableFile): boolean {
-  const { columnStats, records, isMisstated, current } = file
-  return valuesOf(file) > 0 && (isMisstated || current !== undefined || unpackStats(columnStats)(['value'], 'string').nulls !== records)
+  const { columnStats, records, isMisstated, current, names = '' } = file
+  return (
+    valuesOf(file) > 0 &&
+    (isMisstated || current !== undefined || unpackStats(columnStats)([storedName(names, 'value')], 'string').nulls !== records)
+  )
 }
 
 /** Whether the log of the topic's table says that every value is in its column. */

@@ -1,10 +1,12 @@
 /** The ways in which a statement can get a wrong result from the columns of the Kafka record. */
 import { fieldName } from '../../../storage/values/value-fields.ts'
 import { repeatedName } from '../calls.ts'
-import type { Conversion, Mention, TableReference, WrittenNames } from '../calls.ts'
+import type { Conversion, Inspection, Mention, TableReference, WrittenNames } from '../calls.ts'
 import type { Edit } from '../edits.ts'
 import { withRenames } from '../renames.ts'
-import { folded, identifier, literal } from '../sql-text.ts'
+import { folded, identifier, literal, typeText } from '../sql-text.ts'
+import { partNamed, recordNameOf, recordParts } from '../../../storage/record-names.ts'
+import type { Job } from '../job.ts'
 import { isOwnName, pathText, recordAlias } from './columns.ts'
 import { scalarTypesOf } from './field-tree.ts'
 import type { Gap, RowGap } from './gaps.ts'
@@ -13,6 +15,7 @@ import type { SecondReadings, ViewField } from './second-readings.ts'
 import type { Statement } from './statement.ts'
 import { bytesColumn, rowAlias, templateAlias } from './topic-view.ts'
 import type { WholeView } from './whole-view.ts'
+import type { TopicView } from './topic-view.ts'
 
 /** Each takes a plan. */
 const BYTES_FIELDS_MAX = 16
@@ -76,17 +79,25 @@ export async function addConversionGaps(
         ? `JSON functions take the bytes in ${column} of ${topic} for a string`
         : String.raw`A cast of ${column} of ${topic} to text turns Köln into K\xC3\xB6ln and a quote into \x22`,
       when: column === 'headers' ? `list_bool_or([${isChanged("h['value']")} FOR h IN ${value}])` : isChanged(value),
-      advice: column === 'headers' ? "[decode(h.value, 'replace') FOR h IN headers] has the texts." : `decode(${column}) is the text.`,
+      advice:
+        column === 'headers'
+          ? "[decode(h.value, 'replace') FOR h IN headers] has the texts."
+          : `decode(${view.topic.shown.mainOf(column)}) is the text.`,
       suggest: () =>
-        statement.suggest({ label: `Read ${column} as UTF-8`, name: field.name, spans, apply: operand => `decode(${operand})` }),
+        statement.suggest({
+          label: `Read ${column} as UTF-8`,
+          name: view.writtenNameOf(field),
+          spans,
+          apply: operand => `decode(${operand})`,
+        }),
     })
   }
 }
 
 /** Returns the names of the record's columns that the user may have meant as fields. */
-export function doubtfulNames({ names, recordNames }: WrittenNames): string[] {
+export function doubtfulNames({ names, recordNames }: WrittenNames, { shown }: TopicView): string[] {
   const all = new Set(names.map(folded))
-  return [...all].filter(name => isOwnName(name) && !recordNames.includes(name) && !all.has(`value_${name}`))
+  return [...all].filter(name => isOwnName(name) && ![...recordNames, ...shown.yielded].includes(name) && !all.has(`value_${name}`))
 }
 
 /**
@@ -117,7 +128,7 @@ export async function hiddenFields(view: WholeView, names: readonly string[]): P
 /** `column` is that of the field. */
 export function ambiguityOf({ topic }: WholeView, column: string, suggest: Gap['suggest']): Gap {
   const field = identifier(fieldName(column))
-  const advice = `The field ${field} of the messages is ${identifier(column)}. That of the Kafka record is ${recordAlias}.${field}, with the table alias ${recordAlias}.`
+  const advice = `The field ${field} of the messages is ${identifier(column)}. That of the Kafka record is ${recordNameOf(partNamed(fieldName(column)) ?? fieldName(column))}.`
   return { text: `${field} of ${topic.topic} is ambiguous`, advice, suggest }
 }
 
@@ -130,6 +141,35 @@ export function withMeanings(sql: string, references: readonly TableReference[],
     const written = Buffer.from(sql).toString('utf8', start, end)
     return { start, end, text: withRenames(written, [{ reference: { ...reference, start: 0, end: end - start }, to }]) }
   })
+}
+
+/**
+ * Returns the edits that keep `record.timestamp` and `decode(value)` those of the record, where the name belongs to a field. `aliased` are
+ * the views with the alias `record`.
+ */
+export async function recordEdits(
+  job: Job,
+  sql: string,
+  { recordNames }: Inspection,
+  views: readonly TopicView[],
+  aliased: readonly TopicView[],
+): Promise<Edit[]> {
+  const edits: Edit[] = []
+  for (const part of recordParts.filter(one => recordNames.includes(folded(one)))) {
+    const yields = ({ shown, hasRecords }: TopicView): boolean => hasRecords && shown.yielded.includes(folded(part))
+    const hasBytes = ({ columns }: TopicView): boolean =>
+      columns.some(({ name, type }) => folded(name) === `value_${part}` && typeText(type) === 'BLOB')
+    if (!views.some(yields)) continue
+    const isDecodedPart = /^(key|value)$/.test(part) && views.every(view => yields(view) && !hasBytes(view))
+    for (const { start, end, names, isColumn } of await job.ask('mentions', { sql, name: part })) {
+      const isOfAlias = aliased.some(yields) && folded(names[0]!) === recordAlias && folded(names[1] ?? '') === folded(part)
+      const isDecoded = isDecodedPart && names.length === 1 && /\bdecode\s*\(\s*$/i.test(Buffer.from(sql).toString('utf8', 0, start))
+      if (!isOfAlias && !isDecoded) continue
+      const path = names.with(isOfAlias ? 1 : 0, recordNameOf(part))
+      edits.push({ start, end, text: pathText(path) + (isColumn ? ` AS ${identifier(names.at(-1)!)}` : '') })
+    }
+  }
+  return edits
 }
 
 /** Returns the edit that makes a name that of the field in `column`. The column of the result keeps its name. */

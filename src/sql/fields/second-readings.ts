@@ -89,7 +89,8 @@ export class SecondReadings {
         view.messages.missing(more).map(name => ({ name, physicalName: name, type: ANY_TYPE })),
       )
     })
-    return this.#statement.job.ask('uses', { sql, views, mayPivot, names: isPlaced ? fields.map(({ field }) => field.name) : [] })
+    const names = isPlaced ? fields.flatMap(({ view, field }) => [field.name, ...view.topic.shown.allOf(field.name)]) : []
+    return this.#statement.job.ask('uses', { sql, views, mayPivot, names })
   }
 
   /** Forgets all readings, because the fields have other columns now. */
@@ -163,6 +164,7 @@ export class SecondReadings {
         ? sql.toString('utf8', span.start, span.end)
         : field.id
             .split('\0')
+            .map((part, at) => (at === 0 ? view.topic.shown.mainOf(part) : part))
             .map(part => (/^[a-z_]\w*$/i.test(part) ? part : identifier(part)))
             .join('.')
     }
@@ -189,7 +191,13 @@ export class SecondReadings {
           })
           return left?.uses.every(use => !/^(number|truth|value|sort)$/.test(use.kind) || isRight(use, one, left)) === true
         }
-        return await this.#statement.suggest({ label, name: field.name, spans: spans?.length === 0 ? undefined : spans, apply, helps })
+        return await this.#statement.suggest({
+          label,
+          name: view.writtenNameOf(field),
+          spans: spans?.length === 0 ? undefined : spans,
+          apply,
+          helps,
+        })
       },
     }
   }

@@ -9,7 +9,10 @@ import type { FieldServices } from './topic-view.ts'
 export interface Statement {
   readonly job: Job
   readonly services: FieldServices
+  /** Its `names` include the internal ones that they may stand for. */
   readonly inspection: Inspection
+  /** The names as they are written, in lower case. */
+  readonly written: ReadonlySet<string>
   /** The names of the inspection, in lower case. */
   readonly names: ReadonlySet<string>
   readonly gaps: Gaps

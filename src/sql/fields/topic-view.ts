@@ -19,6 +19,8 @@ import { structIn } from '../declared-decimals.ts'
 import { identifier, literal } from '../sql-text.ts'
 import type { Table } from '../tables.ts'
 import type { MaintainedRows, View } from '../view.ts'
+import { queriedNamesOf } from '../../../storage/delta/value-columns.ts'
+import { ShownNames } from './shown-names.ts'
 
 export interface Formats {
   /** Undefined if values and keys are bytes. */
@@ -38,6 +40,7 @@ export interface TopicView extends Formats, Pick<MaintainedRows, 'columns' | 'dr
   readonly topic: string
   /** The name of the view in SQL. */
   readonly name: string
+  readonly shown: ShownNames
   /** Its `files` are those that the rows come from. */
   readonly table: Table
   /** The name of the topic's mounted table. */
@@ -91,7 +94,8 @@ export function topicViewOf(
   const roots = hasRecords ? [[]] : metadata === null || isAttached(topic) ? [] : envelopesOf(metadata).map(outer => [...outer, 'after'])
   const progress =
     metadata !== null && formats.values?.format === 'auto' ? typingProgress({ metadata, files: table.files }, formats.values) : null
-  const common = { ...formats, ...own, topic: topic.name, hasRecords, roots, progress }
+  const shown = new ShownNames(maintained?.names ?? (metadata !== null && hasRecords ? queriedNamesOf(metadata) : ''), hasRecords)
+  const common = { ...formats, ...own, topic: topic.name, shown, hasRecords, roots, progress }
   if (maintained === null) {
     const columns = view.columns(source)
     return { ...common, columns, records, rows: rowsOfRecords({ columns, table, roots }, records) }

@@ -25,6 +25,7 @@ import { listText } from './topic-view.ts'
 import type { FieldServices, TopicView } from './topic-view.ts'
 import { WholeView } from './whole-view.ts'
 import type { UsingStatement } from './whole-view.ts'
+import { isRecordName } from './shown-names.ts'
 
 export interface Question {
   /** With the names of its views. */
@@ -68,6 +69,7 @@ class Answering implements UsingStatement {
   readonly services: FieldServices
   readonly inspection: Inspection
   readonly names: ReadonlySet<string>
+  readonly written: ReadonlySet<string>
   readonly gaps = new Gaps()
   readonly isErasure: boolean
   readonly #question: Question
@@ -80,8 +82,12 @@ class Answering implements UsingStatement {
   constructor(job: Job, question: Question, lacking: readonly LackingFiles[], services: FieldServices) {
     this.job = job
     this.services = services
-    this.inspection = question.inspection
-    this.names = new Set(question.inspection.names.map(folded))
+    const { inspection, views } = question
+    const internal = (names: readonly string[]): string[] => views.flatMap(({ shown }) => names.map(name => shown.columnOf(name)))
+    const names = [...new Set([...inspection.names, ...internal(inspection.names)])]
+    this.inspection = { ...inspection, names, recordNames: internal(inspection.recordNames) }
+    this.names = new Set(this.inspection.names.map(folded))
+    this.written = new Set(inspection.names.map(folded))
     this.isErasure = question.written !== undefined && question.allowIncomplete === undefined
     this.#question = question
     this.#views = question.views.map((view, at) => new WholeView(view, lacking[at]!, this, question.keepsFirstValues === true))
@@ -105,18 +111,19 @@ class Answering implements UsingStatement {
 
   /** Most statements read only columns without gaps, and need no plan of their own. Returns undefined for the others. */
   async #plainResult(): Promise<WholeAnswer['result'] | undefined> {
-    const { sql, limit, form, written = this.inspection } = this.#question
+    const { sql, limit, form, inspection, written = inspection } = this.#question
     const selects = this.#views.map(view => view.plainSelect())
-    const doubtful = doubtfulNames(written)
-    const mayHide = ({ messages }: WholeView): boolean =>
-      messages.mayLackColumns || messages.columns.some(({ name }) => doubtful.includes(folded(name).replace(/^value_(.*)|.*/s, '$1')))
-    if (selects.length === 0 || selects.includes(null) || (doubtful.length > 0 && this.#views.some(mayHide))) return undefined
+    const mayHide = ({ messages, topic }: WholeView): boolean =>
+      doubtfulNames(written, topic).some(
+        own => messages.mayLackColumns || messages.columns.some(({ name }) => folded(name) === `value_${own}`),
+      )
+    if (selects.length === 0 || selects.includes(null) || this.#views.some(mayHide)) return undefined
     await this.#define(selects as string[])
     return await this.job.selectJson(sql, limit, 'query', { ...form, hasNoConversions: true }).catch(undefinedIfInvalid)
   }
 
   async #define(selects: readonly string[]): Promise<void> {
-    const definitions = this.#views.map(({ topic }, at) => `CREATE OR REPLACE VIEW ${topic.name} AS ${selects[at]}`)
+    const definitions = this.#views.map((view, at) => `CREATE OR REPLACE VIEW ${view.topic.name} AS ${view.definitionOf(selects[at]!)}`)
     if (definitions.length > 0) await this.job.execute(definitions.join(';\n'))
   }
 
@@ -242,9 +249,14 @@ class Answering implements UsingStatement {
     const tables = this.inspection.references.map(({ path }) => path.at(-1)!)
     const taken = new Set([...SESSION_NAMES, ...tables, ...this.#views.flatMap(({ fields }) => fields.map(({ name }) => name))].map(folded))
     // In a complete table only empty fields lack a column. They are worth a search of all rows only if their name has another meaning.
-    const missingIn = ({ messages }: WholeView): string[] =>
-      messages.missing(unsureNames.filter(name => messages.mayLackColumns || taken.has(folded(name))))
     for (const extent of ['first', 'all'] as const) {
+      // A name such as `recordKey` is the record's, unless the first rows have such a field.
+      const unsure =
+        extent === 'first'
+          ? [...unsureNames, ...this.inspection.names.filter(isRecordName)]
+          : unsureNames.filter(name => !isRecordName(name))
+      const missingIn = ({ messages }: WholeView): string[] =>
+        messages.missing(unsure.filter(name => messages.mayLackColumns || taken.has(folded(name))))
       const open = this.#views.filter(view => missingIn(view).length > 0)
       if (open.length > 0 && extent === 'first') await this.#planWithAllNames()
       for (const view of open) await view.messages.find(extent, view.messages.mayLackColumns ? undefined : missingIn(view))
@@ -253,11 +265,11 @@ class Answering implements UsingStatement {
 
   /** `hasRun`: the plan is known. Otherwise an ambiguous name counts only if the statement binds with the other meaning. */
   async #findAmbiguities(hasRun: boolean): Promise<boolean> {
-    const { sql, written = this.inspection, referencesOf } = this.#question
+    const { sql, inspection, written = inspection, referencesOf } = this.#question
     const size = this.#found.size
     for (const view of this.#views.filter(({ topic }) => topic.hasRecords)) {
       const isRead = (name: string): boolean => !hasRun || view.readFields.some(({ id }) => folded(id) === name)
-      const columns = await hiddenFields(view, doubtfulNames(written).filter(isRead))
+      const columns = await hiddenFields(view, doubtfulNames(written, view.topic).filter(isRead))
       if (columns.length === 0) continue
       const own = [...new Set(columns.map(column => folded(fieldName(column))))]
       const edits: Edit[] = []

@@ -93,13 +93,33 @@ export class WholeView {
 
   /** Returns the columns with other types for some fields, by their ids. All others have their own type, whatever their reading is. */
   shapeWith(types: ReadonlyMap<string, DeltaType>, more: readonly DeltaField[]): ViewShape {
-    return { name: this.topic.name, columns: [...shapeOf(this.fields, { ...this.#rules, readingOf: () => undefined }, types), ...more] }
+    return {
+      name: this.topic.name,
+      columns: this.#shown(shapeOf(this.fields, { ...this.#rules, readingOf: () => undefined }, types), more),
+    }
+  }
+
+  /** `more` are columns that the view may turn out to have. */
+  #shown(columns: readonly DeltaField[], more: readonly DeltaField[]): DeltaField[] {
+    const own = this.topic.shown.shown(columns, this.#statement.written)
+    return [...own, ...more.filter(({ name }) => !own.some(column => folded(column.name) === folded(name)))]
+  }
+
+  /** Turns `select` or `plainSelect` into the SELECT that the statement reads. */
+  definitionOf(select: string): string {
+    return this.topic.shown.around(select, shapeOf(this.fields, this.#rules), this.#statement.written)
+  }
+
+  /** The name by which the statement knows a field. */
+  writtenNameOf({ id, name }: Field): string {
+    const all = id.includes('\0') ? [name] : this.topic.shown.allOf(name)
+    return all.find(one => this.#statement.written.has(folded(one))) ?? all[0]!
   }
 
   planned(more: readonly DeltaField[] = []): Planned {
     const { name, mounted, isOfTable } = this.topic
     const follows = !isOfTable ? 'nothing' : hasFirstValues(this.topic) || mayBeOutdated(this.topic) ? 'records' : 'fields'
-    return { name, columns: [...shapeOf(this.fields, this.#rules), ...more], table: mounted, follows }
+    return { name, columns: this.#shown(shapeOf(this.fields, this.#rules), more), table: mounted, follows }
   }
 
   /** The struct of a former union is no value of its own, but has one. */

@@ -31,7 +31,7 @@ import {
   withTyping,
 } from '../../delta/typing.ts'
 import type { PendingSwap, Typing } from '../../delta/typing.ts'
-import { tooNarrow, typingProgress } from '../../delta/typing-progress.ts'
+import { tooNarrow, typingProgress, wantedNames } from '../../delta/typing-progress.ts'
 import { declaredFieldsOf, valueFieldsOf } from '../../delta/value-columns.ts'
 import { DamagedFileError } from '../../parquet/errors.ts'
 import { FileGoneError } from '../../partition/fetch-ahead.ts'
@@ -50,6 +50,7 @@ import { rewrite } from '../rewriter/rewriter.ts'
 import type { RewriteStep, Staged } from '../rewriter/step.ts'
 import { discard } from '../rewriter/successors.ts'
 import { failureOf, obstacleOf } from '../rewriter/unfit-files.ts'
+import { withLocalTimes } from '../../values/local-times.ts'
 import { filesToRecount } from './recount.ts'
 import { ReplacedCopies, postponed } from './replaced-copies.ts'
 import { backfillFile } from './backfilled-files.ts'
@@ -223,10 +224,11 @@ export class Backfill {
     if (isOutdated()) return 'more'
     const isStale = stalenessUnder(typing)
     const all = [...this.#snapshot.allFiles()]
-    const files = all.filter(typing.swap === undefined ? file => file.range.kind !== 'none' && isStale(file) : isTyped)
+    const files = all.filter(typing.swap === undefined ? file => file.range.kind !== 'none' && isStale(file) : isSwapped(typing.swap))
     const bytes = sumOf(files)
-    // A change of the format or of a schema and an erasure are deliberate, and need not wait.
-    const isPostponed = bytes > 0 && wasTyped(typing) && this.#unwanted.length === 0 && !this.#replaced.hasRoomFor(bytes)
+    // A change of the format, of a schema or of names and an erasure are deliberate, and need not wait.
+    const isDeliberate = !wasTyped(typing) || this.#unwanted.length > 0 || typing.swap?.names !== undefined
+    const isPostponed = bytes > 0 && !isDeliberate && !this.#replaced.hasRoomFor(bytes)
     const problem = this.#problemWith(files) ?? (isPostponed ? postponed : undefined)
     const isDone = typing.swap === undefined && files.length === 0
     typing = { ...typing, problem, wasTyped: wasTyped(typing) || isDone }
@@ -318,8 +320,9 @@ export class Backfill {
     const isRebuilt = kept === null ? files.some(file => isTyped(file) && isOfOtherFormat(file)) : kept.swap?.columns === null
     const settled = plan.changed.length > 0 && kept?.settled === shortHash(plan.changed) ? kept.settled : undefined
     const columns = isRebuilt ? null : settled === undefined ? plan.changed.map(path => path.join('.')) : []
-    const swap =
-      columns?.length === 0 ? undefined : { ...kept?.swap, columns, heirs: isRebuilt || winners.length === 0 ? undefined : winners }
+    const names = wantedNames(this.#snapshot.metadata, this.#shard.config.values)
+    const heirs = isRebuilt || winners.length === 0 ? undefined : winners
+    const swap = columns?.length === 0 && names === undefined ? undefined : { ...kept?.swap, columns, heirs, names }
     const { former, rules } = kept ?? newHistory
     return {
       format,
@@ -379,7 +382,7 @@ export class Backfill {
     // A gap mark says that no column was left for a field. Gaps are judged by the columns after the swap, so they are left out here.
     const expected = Object.fromEntries(Object.entries(typing.expected).filter(([key]) => !isGap(key)))
     const isStale = stalenessUnder({ format: typing.format, expected, epoch: swap.target.epoch, isComplete: false })
-    const typed = (): TableFile[] => [...this.#snapshot.allFiles()].filter(isTyped)
+    const typed = (): TableFile[] => [...this.#snapshot.allFiles()].filter(isSwapped(typing.swap!))
     // Small files come last, because merges replace them meanwhile.
     const missing = swap.missing(typed(), isStale).sort((a, b) => b.objectBytes - a.objectBytes)
     const ready = missing.filter(file => this.#isReady(file))
@@ -405,7 +408,11 @@ export class Backfill {
       this.#lastChanges = settled
       const dropped = swap.target.dropped && [...swap.target.dropped, ...next.dropped]
       await this.#endSwap()
-      this.#swap = new Swap(this.#shard, { ...swap.target, pass: swap.target.pass + 1, columns: next.columns, dropped }, this.#deps)
+      this.#swap = new Swap(
+        this.#shard,
+        { ...swap.target, pass: swap.target.pass + 1, columns: this.#asStored(next.columns, swap.columns.all), dropped },
+        this.#deps,
+      )
       await this.#announce(typing, { closingUntilMs: 0, stagedBytes: 0 })
       return 'more'
     }
@@ -413,7 +420,9 @@ export class Backfill {
     const isTypedNow = wasTyped(typing) && files.length === this.#snapshot.fileCount
     const former = formerAfter(typing.former, typing.swap!.heirs ?? [], valueFieldsOf(this.#snapshot.metadata))
     const after = { ...typing, epoch: swap.target.epoch, isComplete: isTypedNow, wasTyped: isTypedNow, former, swap: undefined, settled }
-    const change = { adds, columns: swap.columns.all, dropped: swap.dropped(files), replacesTyped: true }
+    const { names } = swap.target
+    const renaming = names !== undefined && { names, renames: true, replacesAll: true }
+    const change = { adds, columns: swap.columns.all, dropped: swap.dropped(files), replacesTyped: true, ...renaming }
     if (files.every(file => swap.successorsOf(file) !== undefined) && (await this.#commitSwap(swap, files, change, after))) return 'more'
     const { clock } = this.#deps.env
     if (++this.#catchUps >= CATCH_UPS_MAX && !isClosing(this.#snapshot.metadata, clock.now()))
@@ -427,7 +436,7 @@ export class Backfill {
   async #commitSwap(
     swap: Swap,
     files: readonly TableFile[],
-    { adds, ...change }: Pick<TableChange, 'adds' | 'columns' | 'dropped' | 'replacesTyped'>,
+    { adds, ...change }: Pick<TableChange, 'adds'> & RewriteStep['metadata'],
     after: Typing,
   ): Promise<boolean> {
     const used = new Set(adds.map(({ path }) => path))
@@ -449,13 +458,20 @@ export class Backfill {
   }
 
   async #swapFor({ format, epoch, swap }: Typing, plan: ColumnPlan): Promise<Swap> {
-    if (this.#swap?.target.format === format && this.#swap.target.epoch === epoch + 1) return this.#swap
+    const { names } = swap!
+    if (this.#swap?.target.format === format && this.#swap.target.epoch === epoch + 1 && this.#swap.target.names === names)
+      return this.#swap
     await this.#endSwap()
     const isRebuilt = swap!.columns === null
     const columns = isRebuilt ? { columns: declaredFieldsOf(this.#snapshot.metadata), dropped: null } : plan
-    const target = { format, epoch: epoch + 1, pass: 0, columns: columns.columns, dropped: columns.dropped }
+    const target = { format, epoch: epoch + 1, names, pass: 0, columns: this.#asStored(columns.columns), dropped: columns.dropped }
     this.#lastChanges = undefined
     return (this.#swap = await Swap.resume(this.#shard, target, this.#deps))
+  }
+
+  /** A plan does not say which times are stored as local. */
+  #asStored(columns: readonly ValueField[], known = valueFieldsOf(this.#snapshot.metadata)): readonly ValueField[] {
+    return this.#shard.config.values?.hasNewLayout === true ? withLocalTimes(columns, known) : columns
   }
 
   async #endSwap(): Promise<void> {
@@ -542,6 +558,11 @@ function withDropped(plan: ColumnPlan, paths: readonly ColumnPath[]): ColumnPlan
     dropped: [...plan.dropped, ...paths],
     changed: [...plan.changed, ...paths],
   }
+}
+
+/** Returns a function that tells whether a swap replaces a file. */
+function isSwapped({ names }: PendingSwap): (file: TableFile) => boolean {
+  return names === undefined ? isTyped : () => true
 }
 
 function sumOf(files: readonly TableFile[]): number {

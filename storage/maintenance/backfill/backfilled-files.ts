@@ -9,6 +9,7 @@ import type { MaintainedShard, MaintenanceDependencies } from '../job.ts'
 import { forADay, noticeOf, tell } from '../notices.ts'
 import { stage } from '../rewriter/rewriter.ts'
 import type { Staged } from '../rewriter/step.ts'
+import type { RecordNames } from '../../record-names.ts'
 
 /** Used if the topic no longer has typed values, so that the backfill stores its messages as bytes. */
 const onlyBytes: ValuesConfig = { format: 'bytes', columnsMax: 0 }
@@ -23,10 +24,10 @@ export async function backfillFile(
   file: TableFile,
   columns: GrowingColumns,
   deps: MaintenanceDependencies,
-  { hasFeed = false, isRebuilt = false } = {},
+  { hasFeed = false, isRebuilt = false, names }: { hasFeed?: boolean; isRebuilt?: boolean; names?: RecordNames | undefined } = {},
 ): Promise<Staged | null> {
   const config = { ...(shard.config.values ?? onlyBytes), ...(isRebuilt && { hasFixedColumns: false }) }
-  const rows = { kind: 'backfilled', config, columns, encoding: shard.encoding } as const
+  const rows = { kind: 'backfilled', config, columns, names, encoding: shard.encoding } as const
   const staged = await stage(shard, { files: [file], rows }, deps, hasFeed)
   if ((staged?.rederivedRows ?? 0) > 0) warnOfUpdates(shard, file, staged!.rederivedRows!, deps)
   return staged

@@ -14,6 +14,7 @@ import type { MaintainedShard, MaintenanceDependencies } from '../job.ts'
 import { discard } from '../rewriter/successors.ts'
 import { sourceIdOf } from '../rewriting.ts'
 import type { NewFile } from '../rewriting.ts'
+import type { RecordNames } from '../../record-names.ts'
 import { backfillFile } from './backfilled-files.ts'
 
 /** The state of the table that a swap is to reach. */
@@ -21,6 +22,8 @@ export interface Target {
   /** The table's typing after the swap. `format` is the hash of the topic's format configs, and `epoch` counts the table's swaps. */
   readonly format: string
   readonly epoch: number
+  /** Set if the table gets other names. */
+  readonly names?: RecordNames | undefined
   /** How often all files had to be staged again because the columns turned out too narrow. */
   readonly pass: number
   readonly columns: readonly ValueField[]
@@ -71,7 +74,7 @@ export class Swap {
     const notes: Note[] = []
     for (const key of keys) {
       const note = parsedNote(await provingAbsence(deps.store).get(key, NOTE_BYTES_MAX))
-      if (note?.format === target.format && note.epoch === target.epoch) notes.push(note)
+      if (note?.format === target.format && note.epoch === target.epoch && note.names === target.names) notes.push(note)
     }
     const last = notes.at(-1)
     if (last === undefined && keys.length > 0) await deps.store.delete(keys)
@@ -102,7 +105,8 @@ export class Swap {
 
   /** Writes the successors of a file, unless it has left the table. Throws the errors of `backfillFile`, such as StoreError. */
   async stage(file: TableFile): Promise<void> {
-    const successors = await backfillFile(this.#shard, file, this.columns, this.#deps, { isRebuilt: this.target.dropped === null })
+    const { dropped, names } = this.target
+    const successors = await backfillFile(this.#shard, file, this.columns, this.#deps, { isRebuilt: dropped === null, names })
     if (successors === null) return
     const { held, filled = [] } = successors
     const adds = successors.adds.map(add => ({ ...add, dataChange: false }))

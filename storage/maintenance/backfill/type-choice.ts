@@ -15,6 +15,7 @@ import type { CandidateType, CandidateMark } from '../../values/auto/candidate-t
 import { idRank, idRankOf } from '../../values/ids.ts'
 import { columnAt, groupKind, typeAt } from '../../values/value-fields.ts'
 import type { ColumnPath, ValueField } from '../../values/value-fields.ts'
+import { storedPath } from '../../record-names.ts'
 
 /** Maximum number of replaced column types that are remembered. */
 const FORMER_MAX = 256
@@ -91,7 +92,8 @@ function ownRows(path: ColumnPath, files: readonly TableFile[], type: ValueField
   for (const file of files) {
     const counts = candidateMarksOf(file).filter(mark => mark.kind === 'rows' && pathText(mark.path) === pathText(path))
     const others = counts.reduce((sum, { number }) => sum + number, 0)
-    const nulls = typeof type === 'string' && type !== 'other' ? unpackStats(file.columnStats)(path, type).nulls : undefined
+    const stored = storedPath(file.names ?? '', path)
+    const nulls = typeof type === 'string' && type !== 'other' ? unpackStats(file.columnStats)(stored, type).nulls : undefined
     // Without statistics, all rows without a candidate type count for the current type. A STRING column also holds the values of its
     // candidate types, so these are subtracted.
     own += Math.max(0, (file.records ?? Infinity) - (nulls ?? 0) - (nulls === undefined || type === 'string' ? others : 0))

@@ -11,6 +11,7 @@ import type { BackfilledFile, RowPlace } from '../../parquet/backfill.ts'
 import type { Edits } from '../../parquet/updated-rows.ts'
 import type { ColumnPath } from '../../values/value-fields.ts'
 import type { RewrittenShard } from '../rewriting.ts'
+import { storedFormOf } from '../../delta/value-columns.ts'
 import type { SurvivingRows, RewriterDependencies } from './step.ts'
 
 /** Yields the files that replace `file`, one by one. Throws StoreError, FileGoneError, and an error of the Parquet workers. */
@@ -18,7 +19,7 @@ export async function* backfilledParts(
   shard: RewrittenShard,
   file: TableFile,
   input: ParquetInput,
-  { config, columns, encoding }: Extract<SurvivingRows, { kind: 'backfilled' }>,
+  { config, columns, encoding, names }: Extract<SurvivingRows, { kind: 'backfilled' }>,
   { parquet, options }: RewriterDependencies,
 ): AsyncGenerator<BackfilledFile> {
   const { snapshot } = shard.table
@@ -29,6 +30,8 @@ export async function* backfilledParts(
     bytesMax: mergedBytesMax,
     edits: editsOf(snapshot, file),
     compression: options.parquetCompression,
+    ...storedFormOf(snapshot.metadata),
+    ...(names !== undefined && { names }),
   }
   let carried: readonly ColumnPath[] = []
   for (let next: RowPlace | null = { partition: 0, offset: 0 }; next !== null;) {

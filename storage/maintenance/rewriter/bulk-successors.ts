@@ -10,6 +10,7 @@ import { release } from '../../parquet/release.ts'
 import { Slots } from '../../tasks/slots.ts'
 import { newestModifiedMs, openFiles } from '../rewriting.ts'
 import type { RewrittenShard } from '../rewriting.ts'
+import { storedFormOf } from '../../delta/value-columns.ts'
 import type { RowCheck } from './row-check.ts'
 import type { RewriterDependencies } from './step.ts'
 
@@ -47,7 +48,8 @@ export async function uploadSuccessors(
   await assertUploads(store, location)
   try {
     const inputs = await openFiles(shard, files, deps)
-    await parquet.mergeBulk({ files: inputs, ownsBytes: true, compression: options.parquetCompression, outputs, write })
+    const layout = { compression: options.parquetCompression, ...storedFormOf(snapshot.metadata) }
+    await parquet.mergeBulk({ files: inputs, ownsBytes: true, ...layout, outputs, write })
     check.end(null)
   } catch (error) {
     failures.push(error)

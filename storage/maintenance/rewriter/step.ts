@@ -15,6 +15,7 @@ import type { ValuesConfig } from '../../partition/types.ts'
 import type { Offset } from '../../types.ts'
 import type { ColumnPath } from '../../values/value-fields.ts'
 import type { NewChangeFile, NewFile, RewritingDependencies } from '../rewriting.ts'
+import type { RecordNames } from '../../record-names.ts'
 
 export interface RewriterDependencies extends RewritingDependencies {
   readonly parquet: Pick<ParquetCodec, 'mergeByOffset' | 'mergeShared' | 'mergeBulk' | 'mergeByKey' | 'backfill' | 'verify'>
@@ -34,8 +35,14 @@ export type SurvivingRows =
   | { readonly kind: 'widened'; readonly doubles: readonly ColumnPath[] }
   /** All rows, with these leaves added to their maps. */
   | { readonly kind: 'completed'; readonly mapLeaves: readonly MapLeaf[] }
-  /** All rows of a single file, with typed columns derived as a flush would now. */
-  | { readonly kind: 'backfilled'; readonly config: ValuesConfig; readonly columns: GrowingColumns; readonly encoding: TypedEncoding }
+  /** All rows of a single file, with typed columns derived as a flush would now. By default, it gets the names of the table. */
+  | {
+      readonly kind: 'backfilled'
+      readonly config: ValuesConfig
+      readonly columns: GrowingColumns
+      readonly names?: RecordNames | undefined
+      readonly encoding: TypedEncoding
+    }
   /** One row for each offset. At most `repeated` rows are duplicates. */
   | { readonly kind: 'distinct'; readonly repeated: number }
   /** The rows at or after the log start of their partition. */
@@ -109,7 +116,19 @@ export interface RewriteStep {
   readonly failsConcurrentWriters?: boolean
   /** Changes to the schema and the properties, and the operation that the table's history shows for them. */
   readonly metadata?: Partial<
-    Pick<TableChange, 'operation' | 'operationParameters' | 'columns' | 'widens' | 'replacesAll' | 'dropped' | 'replacesTyped' | 'typing'>
+    Pick<
+      TableChange,
+      | 'operation'
+      | 'operationParameters'
+      | 'columns'
+      | 'widens'
+      | 'replacesAll'
+      | 'dropped'
+      | 'replacesTyped'
+      | 'typing'
+      | 'names'
+      | 'renames'
+    >
   >
   /** If present, a single file that cannot be rewritten or is damaged is reported here and skipped. Otherwise the step fails. */
   readonly unfit?: (file: TableFile, error: Error) => void

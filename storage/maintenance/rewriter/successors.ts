@@ -22,6 +22,7 @@ import { RowCheck, keepsAll } from './row-check.ts'
 import type { Rewrite, RewriterDependencies, Staged } from './step.ts'
 import { obstacleOf, rememberUnfit } from './unfit-files.ts'
 import { lastArrivalMs, latenessOf } from '../../delta/retained.ts'
+import { storedFormOf } from '../../delta/value-columns.ts'
 
 /**
  * Maximum concurrent file writes. A file of many partitions may get a successor for each, and a deletion may rewrite a file in each
@@ -174,6 +175,7 @@ async function merged(
     files: inputs,
     ownsBytes: keepsAll(rows) && opened === undefined && only === undefined,
     compression: options.parquetCompression,
+    ...storedFormOf(table.snapshot.metadata),
     ...(changeType !== undefined && { changeType }),
     ...(rows.kind === 'completed' && { mapLeaves: rows.mapLeaves }),
   }

@@ -11,7 +11,7 @@ import { withNamesOf } from './column-names.ts'
 import { withTypesOf } from './column-types.ts'
 import { NotMergeableError } from '../errors.ts'
 import { statsOfFooter } from '../format/column-stats.ts'
-import { concatenate, footerOf, sideBySide } from '../format/footer.ts'
+import { concatenate, footerOf, sideBySide, topicFooter } from '../format/footer.ts'
 import type { RowGroup } from '../format/footer.ts'
 import type { PageCompression } from '../format/page-codec.ts'
 import { templateColumn } from '../format/typed-chunks.ts'
@@ -20,7 +20,7 @@ import { rowsThatPrint, templateOf } from './messages/message-templates.ts'
 import { RowMessages, structsOf, withKeys } from './messages/row-messages.ts'
 import type { KeyFields, MessageSchema } from './messages/row-messages.ts'
 import type { Pauses } from '../merge.ts'
-import { openFile } from '../ordered-rows.ts'
+import { fileWith } from '../ordered-rows.ts'
 import type { OpenFile } from '../ordered-rows.ts'
 import { arraysOf, piecesOf, writeColumns } from './other-columns.ts'
 import type { RowSpan } from '../parquet-library.ts'
@@ -36,9 +36,13 @@ import { SpanReader } from './span-reader.ts'
 import { TopicFileWriter } from '../topic-file-writer.ts'
 import type { WrittenFile } from '../topic-file-writer.ts'
 import { topicColumns } from '../topic-schema.ts'
+import type { RecordNames } from '../../record-names.ts'
+import { readFooter } from '../byte-source.ts'
 
 /** Which rows of a file are new, and to which partitions they belong. */
 export interface RowPlacement {
+  /** Those of the table. Default: the internal ones. */
+  readonly names?: RecordNames
   /** For each partition of the topic: rows with an offset below this keep it. All zero if every row of the file is new. */
   readonly keptBelow: Float64Array
   /** The partition that the Delta log names for the file; null if it names none. */
@@ -69,6 +73,8 @@ export interface NumberRowsOptions extends RowPlacement {
   readonly nextOffsets: ReadonlyMap<number, number>
   /** Columns that make up the value of a new row that has none. */
   readonly fields: readonly DeltaField[]
+  /** A further column with the values of new rows. It is not copied. */
+  readonly addedValueColumn?: string | undefined
   /** Whether the table has the column of templates. */
   readonly hasTemplates?: boolean
   /** The schema for serializing these values, and the typed columns of the table. Without a schema the values are JSON. */
@@ -132,7 +138,7 @@ type Placed = readonly [partition: number, rows: PartitionRows]
 /** Counts the rows that need an offset. Throws ParquetFormatError, UnsupportedColumnError, NotMergeableError, and what the reader throws. */
 export async function countNewRows(reader: RangeReader, placement: CountOptions & Pauses): Promise<NewRows> {
   const keyFields = placement.keyFields === undefined ? [] : [placement.keyFields.field]
-  const file = await openAppended(reader, keyFields)
+  const file = await openAppended(reader, keyFields, placement)
   const spans = new SpanReader(reader, file.footer)
   const { rowGroups } = file.footer
   const rows = rowGroups.reduce((sum, group) => sum + group.rows, 0)
@@ -172,7 +178,7 @@ export async function countNewRows(reader: RangeReader, placement: CountOptions 
 /** Writes one row group as one file for each piece and shard, sorted by partition and offset. `columns` is working memory. Throws as `countNewRows`. */
 export async function numberRows(reader: RangeReader, options: NumberRowsOptions & Pauses, columns: RowColumns): Promise<NumberedRows> {
   const fields = options.keyFields === undefined ? options.fields : [...options.fields, options.keyFields.field]
-  const file = await openAppended(reader, fields)
+  const file = await openAppended(reader, fields, options)
   const spans = new SpanReader(reader, file.footer)
   const group = file.footer.rowGroups[options.rowGroup]!
   const nextOffsets = new Map(options.nextOffsets)
@@ -181,14 +187,17 @@ export async function numberRows(reader: RangeReader, options: NumberRowsOptions
     const others = await spans.vectors(group, name => !ownColumns.has(name), span)
     // Writers fill columns that they do not know with nulls, and a missing column means the same.
     const vectors = new Map([...withTypesOf(fields, others)].filter(([, vector]) => vector.nullCount < vector.length))
+    const messages = vectors.get(options.addedValueColumn ?? '')
+    vectors.delete(options.addedValueColumn ?? '')
     const withoutValue = (view: RowView): number[] =>
       [...place(view, deletedIn(file, group, span), options).values()].flatMap(({ added }) =>
         added.filter(row => lengthAt(view.value, row) < 0),
       )
-    const bySchema =
+    const ofColumns =
       options.schema === undefined
         ? nothingBySchema
         : serialized(await spans.withView(group, name => valueColumns.has(name), span, withoutValue), vectors, options)
+    const bySchema = messages === undefined ? ofColumns : withValuesOf(messages, ofColumns)
     const halves = await spans.withView(
       group,
       name => ownColumns.has(name),
@@ -204,7 +213,7 @@ export async function numberRows(reader: RangeReader, options: NumberRowsOptions
           .map(part => writeOwnColumns({ view, keyed, vectors, bySchema }, part, nextOffsets, options, columns))
       },
     )
-    for (const { written, order } of halves) files.push(withOtherColumns(written, vectors, order, options.compression))
+    for (const { written, order } of halves) files.push(withOtherColumns(written, vectors, order, options))
     await options.pause?.()
   }
   return { files, nextOffsets }
@@ -232,9 +241,15 @@ function serialized(rows: readonly number[], vectors: ReadonlyMap<string, Vector
   return { ...nothingBySchema, values, templates: new Map(printed.map(row => [row, template!])) }
 }
 
+function withValuesOf(column: Vector, rows: SchemaRows): SchemaRows {
+  const values = new Map(rows.values)
+  for (let row = 0; row < column.length; row++) if (column.isValid(row)) values.set(row, column.get(row) as Uint8Array)
+  return { ...rows, values, templates: new Map(rows.templates.entries().filter(([row]) => !column.isValid(row))) }
+}
+
 /** Opens a file whose columns may be spelled in another case than those of the topic schema and `fields`. */
-async function openAppended(reader: RangeReader, fields: readonly DeltaField[]): Promise<OpenFile> {
-  const file = await openFile(reader)
+async function openAppended(reader: RangeReader, fields: readonly DeltaField[], { names = '' }: RowPlacement): Promise<OpenFile> {
+  const file = fileWith(reader, await readFooter(reader, bytes => topicFooter(bytes, names)))
   const own = [...ownColumns, templateColumn].map(physicalName => ({ physicalName }))
   return { ...file, footer: withNamesOf([...own, ...fields], withNamesOf(own, file.footer)) }
 }
@@ -276,10 +291,10 @@ function writeOwnColumns(
   { view, keyed, vectors, bySchema }: Piece,
   partitions: readonly Placed[],
   nextOffsets: Map<number, number>,
-  { fields, timestampMs, sharesFiles, compression }: NumberRowsOptions,
+  { fields, timestampMs, sharesFiles, compression, names }: NumberRowsOptions,
   columns: RowColumns,
 ): { readonly written: NumberedFile; readonly order: Int32Array } {
-  const writer = new TopicFileWriter(columns, { compression, rowGroupBytes: Infinity })
+  const writer = new TopicFileWriter(columns, { compression, names, rowGroupBytes: Infinity })
   if (partitions[0]![1].isEdited === true) writer.marks.add([untypedMark, foreignMark, unmarkedMark])
   const documentAt = bytesOf(documentPrinter(fields, vectors, { partitionValues: {} }))
   const templates = vectors.get(templateColumn)
@@ -312,11 +327,12 @@ function withOtherColumns(
   written: NumberedFile,
   vectors: ReadonlyMap<string, Vector>,
   order: Int32Array,
-  compression: PageCompression,
+  options: NumberRowsOptions,
 ): NumberedFile {
   if (vectors.size === 0) return written
-  const others = writeColumns([arraysOf(vectors)], { from: new Int32Array(order.length), rows: order }, compression)
-  const whole = { ...written, columnStats: statsOfFooter(footerOf(others)), parquet: [sideBySide(concatenate(written.parquet!), [others])] }
+  const others = writeColumns([arraysOf(vectors)], { from: new Int32Array(order.length), rows: order }, options)
+  const columnStats = statsOfFooter(footerOf(others, bytes => topicFooter(bytes, options.names ?? '')))
+  const whole = { ...written, columnStats, parquet: [sideBySide(concatenate(written.parquet!), [others])] }
   const templates = vectors.get(templateColumn)
   if (templates === undefined) return whole
   // A row with a template is no tombstone.

@@ -10,12 +10,13 @@ import { rangeReaderOf } from '../byte-source.ts'
 import { ParquetFormatError } from '../errors.ts'
 import { concatenate, partitionRange, sideBySide } from '../format/footer.ts'
 import type { RowGroup } from '../format/footer.ts'
-import type { PageCompression } from '../format/page-codec.ts'
 import { parquetLibrary } from '../library-on-demand.ts'
 import { openFile } from '../ordered-rows.ts'
 import type { OpenFile } from '../ordered-rows.ts'
 import type { RowSpan } from '../parquet-library.ts'
 import { offsetAt, partitionAt } from '../row-view.ts'
+import { storedName } from '../../record-names.ts'
+import type { FileLayout } from '../topic-file-writer.ts'
 import { SpanReader } from './span-reader.ts'
 import { rowsWithin } from './table-file.ts'
 
@@ -23,6 +24,7 @@ import { rowsWithin } from './table-file.ts'
 const PIECE_BYTES = 16 * 1024 * 1024
 const PIECE_ROWS = 64 * 1024
 
+type Writing = Pick<FileLayout, 'compression' | 'names'>
 type Columns = ReadonlyMap<string, Data>
 /** Row numbers by partition and offset. The partition is null in files without that column. */
 type RowsByPlace = Map<number | null, Map<number, number>>
@@ -35,8 +37,7 @@ export async function carryColumns(
   merged: readonly Uint8Array[],
   inputs: readonly OpenFile[],
   names: ReadonlySet<string>,
-  compression: PageCompression,
-  pause?: () => unknown,
+  { pause, ...layout }: Writing & { readonly pause?: (() => unknown) | undefined },
 ): Promise<Uint8Array<ArrayBuffer>> {
   const bytes = concatenate(merged)
   const result = await openFile(rangeReaderOf(bytes))
@@ -61,7 +62,7 @@ export async function carryColumns(
         await pause?.()
       }
     }
-    others.push(writeColumns(sources, picks, compression))
+    others.push(writeColumns(sources, picks, layout))
   }
   return sideBySide(bytes, others)
 }
@@ -109,12 +110,12 @@ function areApart(a: RowGroup['offsets'], b: RowGroup['offsets']): boolean {
 }
 
 /** Writes the picked rows as a file with one row group and the columns of all sources. Throws the same errors as `take`. */
-export function writeColumns(sources: readonly Columns[], picks: Picks, compression: PageCompression): Uint8Array {
+export function writeColumns(sources: readonly Columns[], picks: Picks, { compression, names: stored = '' }: Writing): Uint8Array {
   const { length } = picks.rows
   const names = [...new Set(sources.flatMap(source => [...source.keys()]))]
   const arraysNamed = (name: string): (Data | undefined)[] => sources.map(source => source.get(name))
   const children = names.map(name => take(name, arraysNamed(name), picks))
-  const fields = names.map((name, i) => new Field(name, children[i]!.type, true))
+  const fields = names.map((name, i) => new Field(storedName(stored, name), children[i]!.type, true))
   const batch = new RecordBatch(new Schema(fields), makeData({ type: new Struct(fields), length, children }))
   return parquetLibrary().writeTable(tableToIPC(new Table(batch), 'stream'), compression, length)
 }

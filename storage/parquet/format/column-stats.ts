@@ -5,7 +5,7 @@ import type { ColumnPath } from '../../values/value-fields.ts'
 import { textBounds, unionOf } from './bounds.ts'
 import type { Bounds } from './bounds.ts'
 import type { ChunkSummary, Statistics } from './column-chunk.ts'
-import { ticksPerSecondOf } from './column-reader.ts'
+import { isLocalTime, ticksPerSecondOf } from './column-reader.ts'
 import { columnChunk, columnMeta, schemaElement } from './footer.ts'
 import type { ParquetFooter } from './footer.ts'
 import { physical } from './footer-structs.ts'
@@ -17,6 +17,8 @@ import type { TypedLeaf } from './typed-schema.ts'
 export interface ColumnStats {
   readonly path: ColumnPath
   readonly type: LeafType
+  /** Set for timestamps without a zone. */
+  readonly isLocal?: true
   /** Rows in which the leaf or a struct around it is null. */
   readonly nulls: number
   /** Null if they are not known, or there is no value. */
@@ -59,7 +61,7 @@ export function statsOfFooter(footer: ParquetFooter): ColumnStats[] {
  * Returns statistics for up to `COLUMNS_MAX` leaves, the least nested first. Leaves without values come last, such as the fields of
  * `before` in a file of inserts.
  */
-function chosen<T extends Pick<ColumnStats, 'path' | 'type'>>(
+function chosen<T extends Pick<ColumnStats, 'path' | 'type'> & Partial<Pick<TypedLeaf, 'element'>>>(
   leaves: readonly T[],
   chunksOf: (leaf: T) => readonly Counted[],
 ): ColumnStats[] {
@@ -72,7 +74,13 @@ function chosen<T extends Pick<ColumnStats, 'path' | 'type'>>(
     const parts = chunks.filter(chunk => chunk.nulls < chunk.rows).map(({ bounds }) => bounds)
     const bounds = parts.length > 0 && parts.every(part => part !== null) ? parts.reduce(unionOf) : null
     const list = parts.length === 0 ? empty : filled
-    list.push({ path: leaf.path, type: leaf.type, nulls, bounds })
+    list.push({
+      path: leaf.path,
+      type: leaf.type,
+      nulls,
+      bounds,
+      ...(leaf.element !== undefined && isLocalTime(leaf.element) && { isLocal: true }),
+    })
   }
   return [...filled, ...empty].slice(0, COLUMNS_MAX)
 }

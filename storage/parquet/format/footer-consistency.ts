@@ -17,7 +17,7 @@ export function assertConsistent(footer: ParquetFooter): void {
   if (!isOwnFooter(footer) || rowGroups.length === 0 || confirmed.has(footer)) return
   const stated = numberField(metadata, fileMetaData.rows)
   if (stated !== rows) throw new ParquetFormatError(`damaged Parquet footer: it states ${stated} rows, but its row groups have ${rows}`)
-  const leaves = leavesOf(structList(metadata, fileMetaData.schema))
+  const leaves = leavesOf(footer.stored?.schema ?? structList(metadata, fileMetaData.schema))
   // Readers take names and types from the schema, so one row group that confirms it is enough.
   if (rowGroups.some(({ chunks }) => chunks.every((chunk, at) => textOf(chunk) === leaves[at]))) return void confirmed.add(footer)
   const chunk = rowGroups[0]!.chunks.find((one, at) => textOf(one) !== leaves[at])!

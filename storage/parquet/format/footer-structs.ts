@@ -35,6 +35,8 @@ export const annotations = {
   text: { 6: i32Field(0), 10: nested({ 1: nested({}) }) },
   /** TIMESTAMP_MICROS; logical TIMESTAMP, adjusted to UTC, MICROS. */
   timestamp: { 6: i32Field(10), 10: nested({ 8: nested({ 1: flag(true), 2: nested({ 2: nested({}) }) }) }) },
+  /** The same, not adjusted to UTC. */
+  localTimestamp: { 6: i32Field(10), 10: nested({ 8: nested({ 1: flag(false), 2: nested({ 2: nested({}) }) }) }) },
   list: { 6: i32Field(3), 10: nested({ 3: nested({}) }) },
   map: { 6: i32Field(1), 10: nested({ 2: nested({}) }) },
   date: { 6: i32Field(6), 10: nested({ 6: nested({}) }) },

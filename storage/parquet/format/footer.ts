@@ -14,9 +14,11 @@ import { messageOf } from '../../tasks/message-of.ts'
 import { ParquetFormatError } from '../errors.ts'
 import { hasFieldIds, withFieldIds } from './field-ids.ts'
 import { footerChecksumOf } from './footer-checksum.ts'
-import { physical } from './footer-structs.ts'
+import { binary, physical } from './footer-structs.ts'
 import { codecUncompressed, codecZstd, compressPages, decompressPages, isReadableCodec, plainBytesOf } from './page-codec.ts'
 import { release } from '../release.ts'
+import { internalName, namesOfColumns } from '../../record-names.ts'
+import type { RecordNames } from '../../record-names.ts'
 import {
   bytesField,
   i32Field,
@@ -41,6 +43,8 @@ export interface ParquetFooter {
   readonly columns: readonly string[]
   readonly rowGroups: readonly RowGroup[]
   readonly metadata: ThriftStruct
+  /** Set if the schema in `metadata` has internal names in place of the stored ones, which the column chunks still have. */
+  readonly stored?: { readonly names: RecordNames; readonly schema: readonly ThriftStruct[] }
 }
 
 export interface RowGroup {
@@ -129,11 +133,11 @@ export function footerLength(tail: Uint8Array): number {
 }
 
 /** Footer of a whole file. Throws ParquetFormatError. */
-export function footerOf(file: Uint8Array): ParquetFooter {
+export function footerOf(file: Uint8Array, parse = parseFooter): ParquetFooter {
   const length = footerLength(file)
   const start = file.length - footerTailBytes - length
   if (start < magic.length) throw new ParquetFormatError(`no Parquet file: a footer of ${length} bytes in ${file.length}`)
-  return parseFooter(file.subarray(start, start + length))
+  return parse(file.subarray(start, start + length))
 }
 
 /** Footer from its own bytes (without length and magic). Throws ParquetFormatError. */
@@ -141,14 +145,36 @@ export function parseFooter(bytes: Uint8Array): ParquetFooter {
   return footerFrom(thriftOf(bytes), parseRowGroup)
 }
 
+/** Like `parseFooter`, for a file of a topic's table. Its columns get their internal names. By default, the file tells its `names`. */
+export function topicFooter(bytes: Uint8Array, names?: RecordNames): ParquetFooter {
+  return topicFooterFrom(thriftOf(bytes), parseRowGroup, names)
+}
+
 /**
- * Like `parseFooter`, but the column chunks of a large footer of ours are parsed when they are used, and are not in `metadata`. Parsed
+ * Like `topicFooter`, but the column chunks of a large footer of ours are parsed when they are used, and are not in `metadata`. Parsed
  * chunks take thirty times the memory of their bytes, and a consumer needs those of one row group.
  */
 export function outlineFooter(bytes: Uint8Array): ParquetFooter {
   const metadata = bytes.length < outlinedBytesMin ? null : thriftOf(bytes, readThriftOutline)
-  if (metadata === null || !isOwnFooter({ metadata })) return parseFooter(bytes)
-  return footerFrom(metadata, (group, index, leaves) => new OutlinedRowGroup(group, index, leaves))
+  if (metadata === null || !isOwnFooter({ metadata })) return topicFooter(bytes)
+  return topicFooterFrom(metadata, (group, index, leaves) => new OutlinedRowGroup(group, index, leaves))
+}
+
+function topicFooterFrom(metadata: ThriftStruct, rowGroupOf: typeof parseRowGroup, given?: RecordNames): ParquetFooter {
+  const schema = structList(metadata, fileMetaData.schema)
+  const names = given ?? namesOfColumns(topLevelColumns(schema).map(({ name }) => name))
+  if (names === '') return footerFrom(metadata, rowGroupOf)
+  const internal = renamedColumns(schema, name => internalName(names, name))
+  const footer = footerFrom(patched(metadata, { [fileMetaData.schema]: listOf(thriftType.struct, internal) }), rowGroupOf)
+  return { ...footer, stored: { names, schema } }
+}
+
+/** Returns the elements of a schema with other names for its top-level columns. */
+export function renamedColumns(elements: readonly ThriftStruct[], rename: (name: string) => string): ThriftStruct[] {
+  const renamed = [...elements]
+  for (const { name, from } of topLevelColumns(elements))
+    if (rename(name) !== name) renamed[from] = patched(elements[from]!, { [schemaElement.name]: binary(rename(name)) })
+  return renamed
 }
 
 export function isOwnFooter({ metadata }: Pick<ParquetFooter, 'metadata'>): boolean {
@@ -242,7 +268,7 @@ export function excerpt(
  */
 export function join(files: readonly Uint8Array[], sortedByColumn: number | null, zstdLevel?: number): Uint8Array<ArrayBuffer> {
   const pages: PageChange = zstdLevel === undefined ? { kind: 'keep' } : { kind: 'compress', level: zstdLevel }
-  const footers = files.map(footerOf)
+  const footers = files.map(file => footerOf(file))
   const first = footers[0]
   if (first === undefined) throw new RangeError('nothing to join')
   const data: Uint8Array[] = [magic]
@@ -362,7 +388,6 @@ export function ownValueOf(footer: ParquetFooter, key: string): string | null {
 
 /** The field of the file's metadata that `keyValueOf` reads. */
 export function keyValueList(keyValues: ReadonlyMap<string, string>): ThriftField {
-  const binary = (value: string): ThriftField => ({ type: thriftType.binary, value: new TextEncoder().encode(value) })
   const structs = Array.from(
     keyValues,
     ([key, value]): ThriftStruct =>

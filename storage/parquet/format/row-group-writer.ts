@@ -12,7 +12,7 @@ import type { Bounds } from './bounds.ts'
 import { Chunk, chunkStruct, encoding } from './column-chunk.ts'
 import type { ChunkSummary, Leaf, PageCodec, Statistics, WrittenChunk } from './column-chunk.ts'
 import { withFieldIds } from './field-ids.ts'
-import { concatenate, createdBy, dataFileEnd, keyValueList, magic } from './footer.ts'
+import { concatenate, createdBy, dataFileEnd, keyValueList, magic, renamedColumns } from './footer.ts'
 import {
   annotations,
   binary,
@@ -35,6 +35,9 @@ import type { ThriftStruct } from './thrift-compact.ts'
 import { typedChunks } from './typed-chunks.ts'
 import { typedElements } from './typed-schema.ts'
 import type { TopicColumn } from '../topic-schema.ts'
+import { storedName, storedPath } from '../../record-names.ts'
+import type { RecordNames } from '../../record-names.ts'
+import { pathName } from '../../values/value-fields.ts'
 
 /** Bytes of keys, values or headers that make up a page, roughly. */
 const pageBytes = 1024 * 1024
@@ -117,11 +120,15 @@ export function writeTopicFile(
   compression: PageCompression,
   keyValues: ReadonlyMap<string, string>,
   fieldIds: boolean,
+  names: RecordNames = '',
+  localTimes: ReadonlySet<string> = new Set(),
 ): Uint8Array[] {
   const has = (column: string): boolean => groups.some(({ chunks }) => chunks.some(({ leaf }) => leaf.path[0] === column))
   const hasPartitions = has('partition')
-  const typed = groups[0]?.chunks.flatMap(({ leaf }) => (leaf.annotation === undefined ? [] : [leaf])) ?? []
-  const elements = schemaOf(hasPartitions, has('_change_type'), typed)
+  const withZone = (leaf: Leaf): Leaf =>
+    leaf.type === 'timestamp' && localTimes.has(pathName(leaf.path)) ? { ...leaf, annotation: annotations.localTimestamp } : leaf
+  const typed = groups[0]?.chunks.flatMap(({ leaf }) => (leaf.annotation === undefined ? [] : [withZone(leaf)])) ?? []
+  const elements = renamedColumns(schemaOf(hasPartitions, has('_change_type'), typed), name => storedName(names, name))
   const sortedBy = hasPartitions ? [0, 1] : [0]
   const parts: Uint8Array[] = [magic]
   let at = magic.length
@@ -130,7 +137,7 @@ export function writeTopicFile(
     const start = at
     parts.push(...group.pages)
     const chunks = group.chunks.map(chunk => {
-      const placed = chunkStruct(chunk, at, compression)
+      const placed = chunkStruct({ ...chunk, leaf: { ...chunk.leaf, path: storedPath(names, chunk.leaf.path) } }, at, compression)
       at += chunk.bytes
       return placed
     })

@@ -24,6 +24,7 @@ import type { StoredPartitionLog } from '../../partition/log.ts'
 import { deltaLogPrefix } from '../../paths.ts'
 import { retry } from '../../tasks/retry.ts'
 import type { Offset } from '../../types.ts'
+import { namesOfFiles } from '../../delta/schema.ts'
 import { inTable } from './batches-in-table.ts'
 import type { RepairDependencies, RepairedShard } from './repaired-shard.ts'
 
@@ -121,7 +122,7 @@ export class LostTables {
     for (let from = 0, to = 0; from < runs.length; from = to) {
       assertLed(shard)
       for (let bytes = 0; to < runs.length && (to === from || bytes < commitBytesMax(shard)); to++) bytes += runs[to]!.run.bytes
-      const write = () => this.#deps.files.write(shard, runs.slice(from, to), { withoutGone: true, layout })
+      const write = () => this.#deps.files.write(shard, runs.slice(from, to), { withoutGone: true, layout, names: namesOfFiles(files) })
       const written = await retry(this.#deps.env, write, { signal: shard.scope.signal })
       adds.push(...addActions(written, this.#deps.env.clock.now()))
       for (const { encoded } of written) for (const piece of encoded.parquet ?? []) release(piece)

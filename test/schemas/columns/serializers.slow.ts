@@ -47,7 +47,7 @@ test('the serializers of Python and Node', { skip: noDeltaReaders }, async t => 
   await t.test('no value is stored as bytes, and queries see values and keys', async () => {
     assert.deepEqual((await (await fetch(`${broker.http}/metrics`)).text()).match(/^bayou_values_whole_total.* [1-9].*/gm), null)
     const expected = Array.from({ length: COUNT + 1 }, (_, n) => (n < COUNT ? [n, n, `é${n}`, true] : [n, null, null, true]))
-    const sql = `SELECT "keyFields"['id'], id, customer['name'], value IS NULL FROM {} ORDER BY "offset"`
+    const sql = `SELECT "keyFields"['id'], id, customer['name'], "valueBytes" IS NULL FROM {} ORDER BY "offset"`
     for (const { name } of topics)
       for (const engine of engines)
         assert.deepEqual(await reader.query(engine, `${store}/topics/${name}`, sql), expected, `${name} ${engine}`)

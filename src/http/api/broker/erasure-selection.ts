@@ -34,6 +34,9 @@ import { hidingTopics } from '../derived/hidden-topics.ts'
 import { isCompacted } from '../derived/rules.ts'
 import { UnreachableRows } from '../derived/unreachable.ts'
 import { invalid } from '../kafka/calls.ts'
+import { safeNameOf, ShownNames } from '../../../sql/fields/shown-names.ts'
+import { recordNameOf } from '../../../../storage/record-names.ts'
+import { queriedNamesOf } from '../../../../storage/delta/value-columns.ts'
 import type { BrokerContext } from './context.ts'
 import { answerQuery, apiErrorOf, conditionOf } from './sql.ts'
 import type { Condition } from './sql.ts'
@@ -209,7 +212,10 @@ async function withCondition(
 ): Promise<Found> {
   const [name, fields] = [identifier(topic.name), fieldsOf(state.metadata)]
   if (current === null) return await matching(`topics.${name}`, where, context)
-  const words = new Set(where.names.map(folded))
+  const shown = new ShownNames(queriedNamesOf(state.metadata), true)
+  const words = new Set(where.names.flatMap(one => [one, shown.columnOf(one)]).map(folded))
+  for (const part of shown.yielded)
+    if (!where.recordNames.includes(part) && !where.names.some(one => folded(one) === folded(recordNameOf(part)))) words.delete(part)
   const lacked = (hasOnlyBytes(fields) ? [] : lackedColumns(fields, current.stored)).filter(column => words.has(folded(column)))
   const found = hasOnlyBytes(fields) ? [] : [await matching(`topics.${name}`, where, context)]
   found.push(await (lacked.length === 0 ? matching(`${STORED}.${name}`, where, context) : inOutlivedRows(topic, lacked, where, context)))
@@ -232,7 +238,7 @@ async function inOutlivedRows(topic: TopicRecord, lacked: readonly string[], whe
     const answer = await answerQuery({ sql: `SELECT count(*) FROM ${rows}`, limit: 1, sinceMs: null, schemas, written: where }, context)
     return (JSON.parse(answer.rows.join()) as [number])[0]
   }
-  const outlived = `(FROM ${STORED}.${name} ANTI JOIN (SELECT "partition", "offset" FROM topics.${name}) USING ("partition", "offset")) AS ${name}`
+  const outlived = `(FROM ${STORED}.${name} ANTI JOIN (SELECT ${place} FROM topics.${name}) USING (${place})) AS ${name}`
   const found = await matching(outlived, where, context)
   const rows = await count(outlived)
   if (rows === 0) return found
@@ -245,13 +251,15 @@ async function inOutlivedRows(topic: TopicRecord, lacked: readonly string[], whe
   return { ...found, warnings: [...found.warnings, `${lack}.`] }
 }
 
+const place = ['partition', 'offset'].map(safeNameOf).join(', ')
+
 /** The query uses no aliases beside the condition: DuckDB would confuse them with message fields of the same name. */
 async function matching(table: string, written: Condition, context: BrokerContext, keepsFirstValues = false): Promise<Found> {
   const { sql: condition, names } = written
   // Without this check, DuckDB would treat every number except 0 as true.
   const isBoolean = `CASE typeof(${condition}) WHEN 'BOOLEAN' THEN true ELSE error('the condition must be a boolean expression, such as id = 7') END`
   const alias = names.map(folded).includes(recordAlias) ? ` AS ${recordAlias}` : ''
-  const rows = `SELECT DISTINCT "partition", "offset" FROM ${alias === '' ? table : `(FROM ${table})${alias}`} WHERE ${condition} AND ${isBoolean}`
+  const rows = `SELECT DISTINCT ${place} FROM ${alias === '' ? table : `(FROM ${table})${alias}`} WHERE ${condition} AND ${isBoolean}`
   const runs = `SELECT p, min(o) AS a, max(o) AS b FROM (SELECT p, o, o - row_number() OVER (PARTITION BY p ORDER BY o) AS run FROM (${rows}) AS t(p, o))`
   const sql = `SELECT list([p, a, b]) AS runs FROM (${runs} GROUP BY p, run LIMIT ${RUNS_MAX + 1})`
   const query = { sql, limit: 1, sinceMs: null, schemas, keepsFirstValues, written }

@@ -5,7 +5,7 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { attachedFields } from '../../../sql/attached-fields.ts'
 import { SqlError } from '../../../sql/errors.ts'
-import { fieldsOf } from '../../../sql/tables.ts'
+import { storedFieldsOf } from '../../../sql/tables.ts'
 import { attachConfigOf } from '../../../topics/attachments.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import type { Caller } from '../../gate/caller.ts'
@@ -25,7 +25,7 @@ function mayReadPartitionColumns(caller: Caller, topic: TopicRecord, { metadata 
   if (caller.may(onCluster('ALTER'))) return true
   if ((config.fromVersion ?? 0) > 0) return false
   try {
-    const shown = new Set(attachedFields(fieldsOf(metadata), config).map(({ name }) => name.toLowerCase()))
+    const shown = new Set(attachedFields(storedFieldsOf(metadata), config).map(({ name }) => name.toLowerCase()))
     return metadata.partitionColumns.every(name => shown.has(name.toLowerCase()))
   } catch (error) {
     // The topic shows no whole column, or names one that the table no longer has.

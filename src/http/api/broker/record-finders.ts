@@ -18,6 +18,7 @@ import type { TableSearch } from '../kafka/follow.ts'
 import { resetOffsets } from '../kafka/groups.ts'
 import { jsonOf } from '../kafka/record-json.ts'
 import type { Range } from '../kafka/scan.ts'
+import { safeNameOf } from '../../../sql/fields/shown-names.ts'
 import type { BrokerContext } from './context.ts'
 import { answerQuery, apiErrorOf, conditionOf, findTopic } from './sql.ts'
 
@@ -94,7 +95,7 @@ async function matching(
 ): Promise<Candidates> {
   const written = await conditionOf(where, context)
   const rows = `FROM topics.${identifier(topic.name)} AS ${recordAlias} WHERE ${written.sql}`
-  const [partition, offset, timestamp] = ['partition', 'offset', 'timestamp'].map(name => `${recordAlias}."${name}"`)
+  const [partition, offset, timestamp] = ['partition', 'offset', 'timestamp'].map(name => `${recordAlias}.${safeNameOf(name)}`)
   const time = (ms: number): string => `TIMESTAMPTZ '${new Date(ms).toISOString()}'`
   const bounds = [
     `${offset} >= ${ranges.reduce((least, { from }) => Math.min(least, from), Number.MAX_SAFE_INTEGER)}`,

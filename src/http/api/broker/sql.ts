@@ -21,7 +21,7 @@ import { runQuery } from '../../../sql/query.ts'
 import type { Answer, Query, Topics } from '../../../sql/query.ts'
 import type { ResultFile } from '../../../sql/result-files.ts'
 import { typeText } from '../../../sql/sql-text.ts'
-import { fieldsOf, tableOf } from '../../../sql/tables.ts'
+import { fieldsOf, storedFieldsOf, tableOf } from '../../../sql/tables.ts'
 import type { Table } from '../../../sql/tables.ts'
 import type { View } from '../../../sql/view.ts'
 import { records, viewOf } from '../../../sql/views.ts'
@@ -33,6 +33,9 @@ import { CatchUp } from '../derived/catch-up.ts'
 import { appendedWarnings, chainOf, failureWarnings, hidingSources, tableLacksOf } from '../derived/lacks.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf } from '../kafka/partitions.ts'
+import { ShownNames } from '../../../sql/fields/shown-names.ts'
+import type { Metadata } from '../../../../storage/delta/actions.ts'
+import { queriedNamesOf } from '../../../../storage/delta/value-columns.ts'
 import type { BrokerContext } from './context.ts'
 import { longTransactions, transactionWarnings } from './long-transactions.ts'
 import type { AdminParts } from './parts.ts'
@@ -105,12 +108,18 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
 async function describe(topic: TopicRecord, view: View, context: BrokerContext): Promise<readonly DeltaField[]> {
   view.check?.(topic, context.parts.broker.config)
   const maintained = view.maintained === undefined ? null : await context.parts.tables.reader.openCurrent(topic)?.readIfExists()
-  if (maintained !== null && maintained !== undefined) return fieldsOf(maintained.metadata)
+  if (maintained !== null && maintained !== undefined) return shownOf(maintained.metadata, fieldsOf(maintained.metadata))
   const { state } = await openTable(topic, context.parts)
   if (state === null && isAttached(topic)) throw noTable(topic)
   const metadata = state?.metadata ?? null
-  const all = fieldsOf(metadata)
-  return view.columns({ topic, metadata, fields: isAttached(topic) ? attachedFields(all, attachConfigOf(topic.configs)) : all })
+  if (isAttached(topic))
+    return view.columns({ topic, metadata, fields: attachedFields(storedFieldsOf(metadata), attachConfigOf(topic.configs)) })
+  const source = { topic, metadata, fields: fieldsOf(metadata) }
+  return metadata !== null && view.hasRecords(source) ? shownOf(metadata, view.columns(source)) : view.columns(source)
+}
+
+function shownOf(metadata: Metadata, columns: readonly DeltaField[]): DeltaField[] {
+  return new ShownNames(queriedNamesOf(metadata), true).shown(columns)
 }
 
 async function resultOf(
@@ -258,7 +267,7 @@ async function open(topic: TopicRecord, parts: AdminParts, signal: AbortSignal):
     if (!isAttached(topic)) return tableOf(place, state)
     if (state === null) throw noTable(topic)
     const table = tableOf(place, state)
-    return { ...table, fields: attachedFields(table.fields, attachConfigOf(topic.configs)) }
+    return { ...table, fields: attachedFields(storedFieldsOf(state?.metadata ?? null), attachConfigOf(topic.configs)) }
   }
 }
 

@@ -6,7 +6,7 @@ import { DeltaError } from '../../../../storage/delta/errors.ts'
 import { columnFlawsIn } from '../../../../storage/delta/column-flaws.ts'
 import { textsOf } from '../../../../storage/delta/stated-flaws.ts'
 import { readCommit } from '../../../../storage/delta/load.ts'
-import { parseSchema } from '../../../../storage/delta/schema.ts'
+import { namesOf, parseSchema } from '../../../../storage/delta/schema.ts'
 import { parseStats } from '../../../../storage/delta/stats.ts'
 import { streamPauseOf } from '../../../../storage/delta/stream-pause.ts'
 import type { TableState } from '../../../../storage/delta/table-state.ts'
@@ -33,6 +33,11 @@ import type { Table, TableCommit, tableRoutes } from '../contract/tables.ts'
 import { invalid } from '../kafka/calls.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf, topicOf } from '../kafka/partitions.ts'
+import { partNamed, yieldedParts } from '../../../../storage/record-names.ts'
+import { valueFieldsOf } from '../../../../storage/delta/value-columns.ts'
+import { prefixedFieldsIn } from '../../../../storage/values/value-fields.ts'
+import { isAuto } from '../../../../storage/values/value-formats.ts'
+import { FIELD_NAMES } from '../../../topics/topic-configs.ts'
 import type { BrokerContext } from './context.ts'
 import { pathsFor } from './file-paths.ts'
 import { previewOf } from './format-advice.ts'
@@ -48,6 +53,21 @@ interface OpenTable extends TablePlace {
 }
 
 const COMMITS_AT_ONCE = 10
+
+/** Names the command that gives fields such as `value_timestamp` their own names. */
+function namingNotices(topic: TopicRecord, state: TableState | null, { broker }: AdminParts): Table['notices'] {
+  if (state === null || isAttached(topic)) return []
+  const { metadata } = state
+  const { values } = formatsOf(topic, broker.config)
+  const settled = [...yieldedParts(namesOf(metadata)), ...metadata.partitionColumns, ...(isAuto(values) ? (values!.fieldNames ?? []) : [])]
+  const fields = prefixedFieldsIn(valueFieldsOf(metadata)).filter(field => !settled.includes(partNamed(field)!))
+  if (fields.length === 0 || values === undefined || values.format === 'bytes') return []
+  const names = new Set([...(values.fieldNames ?? []), ...fields.map(partNamed)])
+  const configs = [`${FIELD_NAMES}=${[...names].join()}`, ...(values.format === 'auto' ? [] : ['bayou.value.format=auto'])]
+  const places = fields.map(field => `the field ${field} is in the column value_${field}`).join(', and ')
+  const command = `bayou topics alter ${topic.name} ${configs.map(config => `--config ${config}`).join(' ')}`
+  return [{ severity: 'info', text: `${places}; to give fields their own names, which changes the table for its readers, run: ${command}` }]
+}
 
 export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST /attachments'>, BrokerContext> = {
   'GET /topics/:topic/table': withTopic(async (_, record, context): Promise<Table> => {
@@ -66,7 +86,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
       columns: columnsOf(parseSchema(state?.metadata.schemaString ?? '') ?? []),
       fieldsWithoutColumn: [...fieldsWithoutColumn],
       columnFlaws: state === null ? [] : textsOf(columnFlawsIn(state)),
-      notices: [...waits.map(text => ({ severity: 'warning' as const, text })), ...notices],
+      notices: [...waits.map(text => ({ severity: 'warning' as const, text })), ...notices, ...namingNotices(record, state, parts)],
       freshness: { unflushedRecords, lagMs, flushIntervalMs, trouble },
       typing: progress && { files: progress.files, rows: progress.rows, bytes: progress.bytes, problem: progress.problem ?? null },
       ...(await currentOf(record, context)),

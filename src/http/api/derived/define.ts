@@ -1,7 +1,7 @@
 /** Compiles the query of a derived topic with the caller's rights, using the current types of its sources' fields. */
 import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import { marksIn } from '../../../../storage/delta/typing.ts'
-import { valueFieldsOf } from '../../../../storage/delta/value-columns.ts'
+import { queriedNamesOf, valueFieldsOf } from '../../../../storage/delta/value-columns.ts'
 import type { Derivation, DerivationSource } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
@@ -34,6 +34,9 @@ import type { BrokerContext } from '../broker/context.ts'
 import { sampleOf } from '../broker/message-sample.ts'
 import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
+import { recordParts, yieldedParts } from '../../../../storage/record-names.ts'
+import type { RecordNames } from '../../../../storage/record-names.ts'
+import { folded } from '../../../sql/sql-text.ts'
 import { areChanges, hasDroppedDeletes, hasLostChanges, hasStates } from './deletes.ts'
 import { examplesOf } from './examples.ts'
 import { keepsHistory } from './retention.ts'
@@ -45,6 +48,8 @@ interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly readings: readonly WriterReading[]
   /** The number of sampled records if the types come only from the newest records, otherwise null. */
   readonly sampled: number | null
+  /** Those of the source's table. */
+  readonly names: RecordNames
   /** Whether a sampled record has a key. */
   readonly hasKeys: boolean
   /** Whether the source has fields that `found` lacks, for example because of the column limit. */
@@ -81,11 +86,12 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.found.fields))
   const hasKeys = topics.map((topic, at) => typed[at]!.hasKeys || deleting.includes(topic))
   const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, hasKeys: hasKeys[at]! }))
-  const result = await job.derive('compile', { sql, sources: inputs })
+  const fieldNames = recordParts.filter(part => typed.every(({ names }) => yieldedParts(names).includes(part))).map(folded)
+  const result = await job.derive('compile', { sql, sources: inputs, fieldNames })
   const schemas = await Promise.all(typed.map(({ schemaIds }) => schemasOf(schemaIds, context.parts.broker.engine.layouts)))
   await refuseFormerBranches(
     job,
-    { sql, sources: inputs },
+    { sql, sources: inputs, fieldNames },
     result,
     typed.map(({ readings }) => readings),
   )
@@ -105,7 +111,7 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   }))
   const sqlTypes = rowFieldsOf(compiled) === null ? commonSqlTypes(inputs.map(({ fields }) => fields)) : []
   const ofDefaults = sources.some((source, at) => readsDefaults(source, schemas[at]!)) && { readsDefaults: true as const }
-  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), ...ofDefaults, sources }
+  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), ...ofDefaults, sources, fieldNames }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
@@ -158,8 +164,10 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   const { typing, layouts } = broker.engine
   const configs = Object.fromEntries(Object.entries(topic.configs).filter(([name]) => READING_CONFIGS.includes(name)))
   const config = { ...valuesConfigOf(configsOf(topic), broker.config), sqlTypes: sqlTypesOf(topic) }
-  const isAuto = !isAttached(topic) && formatsOf(topic, broker.config).values?.format === 'auto'
-  const state = isAuto ? await (await tables.reader.open(topic, { flush: true, signal: context.signal })).readIfExists() : null
+  const format = (isAttached(topic) ? undefined : formatsOf(topic, broker.config).values?.format) ?? 'bytes'
+  const isAuto = format === 'auto'
+  const stored = format === 'bytes' ? null : await (await tables.reader.open(topic, { flush: true, signal: context.signal })).readIfExists()
+  const [state, names] = [isAuto ? stored : null, stored === null ? '' : queriedNamesOf(stored.metadata)]
   const options = { recordsMax: SAMPLE_RECORDS, subject: config.subject, partitionsMax: Infinity }
   const sample = await sampleOf(topic.name, options, broker.schemas, context)
   const ofFiles = [...marksIn(state?.files ?? [])]
@@ -177,6 +185,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
       found: { fields: withDecodedFields(fields, [schema]) },
       schemaIds: id === undefined ? [] : [id],
       readings: [],
+      names,
       sampled: null,
       hasKeys: false,
       lacksColumns: tableLacks,
@@ -210,6 +219,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     found: found ?? { fields },
     schemaIds,
     readings,
+    names,
     sampled: isAuto || isAll ? null : larger.records,
     hasKeys: larger.messages.some(({ hasKey }) => hasKey),
     lacksColumns:

@@ -10,7 +10,7 @@ import type { DeltaField, DeltaType } from '../../../../storage/parquet/foreign/
 import { statsOfFooter } from '../../../../storage/parquet/format/column-stats.ts'
 import { fieldIdOf, rootId } from '../../../../storage/parquet/format/field-ids.ts'
 import type { RowsToWrite, WrittenFile } from '../../changes/calls.ts'
-import { flawsColumn, hiddenPrefix, keyColumn, messageColumns, momentColumns, namesOf, storedColumns } from '../../changes/columns.ts'
+import { flawsColumn, hiddenPrefix, keyColumn, messageColumns, momentColumns, storedColumns } from '../../changes/columns.ts'
 import { identifier, literal } from '../../sql-text.ts'
 import { localReader } from './local-reader.ts'
 
@@ -25,16 +25,20 @@ export async function writeFiles(
   const all = [...columns, ...storedColumns]
   const key = keyColumn.name
   // If the table has the columns of a topic, a message that is stored as bytes is in the ordinary column `value`.
-  const message = topicFields.every(field => columns.some(({ name }) => name === field.name)) ? '"value"' : messageColumns[0].name
+  const message = topicFields.every(field => columns.some(({ name }) => name === field.name)) ? 'value' : messageColumns[0].name
   const options = [
     `FORMAT parquet, COMPRESSION ${compression}${compression === 'zstd' ? `, COMPRESSION_LEVEL ${ZSTD_LEVEL}` : ''}`,
     `ROW_GROUP_SIZE_BYTES ${ROW_GROUP_BYTES}, DICTIONARY_SIZE_LIMIT ${DICTIONARY_ENTRIES}, WRITE_BLOOM_FILTER false`,
-    `FIELD_IDS {${idsOf(all, rootId)}}`,
+    `FIELD_IDS {${idsOf(
+      all.map(({ physicalName: name, type }) => ({ name, type })),
+      rootId,
+    )}}`,
   ].join(', ')
+  const items = all.map(({ name, physicalName }) => `${identifier(name)} AS ${identifier(physicalName)}`)
   const write = async (from: string, number: number): Promise<WrittenFile[]> => {
     const path = `written ${number}.parquet`
-    const copy = await connection.run(`COPY (SELECT ${namesOf(all)} FROM ${from}) TO '${path}' (${options})`)
-    return copy.rowsChanged === 0 ? [] : [await describe(connection, path, lost, message)]
+    const copy = await connection.run(`COPY (SELECT ${items.join(', ')} FROM ${from}) TO '${path}' (${options})`)
+    return copy.rowsChanged === 0 ? [] : [await describe(connection, path, lost, message, all)]
   }
   // Nothing depends on the order within a file. It helps compression, but is not worth a sort for each change.
   if (pieces === 1) return await write(rows, 0)
@@ -49,15 +53,22 @@ export async function writeFiles(
   return files
 }
 
-async function describe(connection: DuckDBConnection, path: string, lost: readonly string[], message: string): Promise<WrittenFile> {
+async function describe(
+  connection: DuckDBConnection,
+  path: string,
+  lost: readonly string[],
+  message: string,
+  columns: readonly DeltaField[],
+): Promise<WrittenFile> {
+  const stored = new Map(columns.map(({ name, physicalName }) => [name, physicalName]))
   const list = [
     `lower(hex(min(${keyColumn.name})))`,
     `min(${momentColumns[2].name})::DOUBLE`,
-    `count(${message})::DOUBLE`,
+    `count(${identifier(stored.get(message)!)})::DOUBLE`,
     `list(DISTINCT ${flawsColumn.name}) FILTER (${flawsColumn.name} IS NOT NULL)`,
     'count(*)::DOUBLE',
     ...['min', 'max'].map(end => `${end}(coalesce(${momentColumns[TABLE]!.name}, 0))::DOUBLE`),
-    ...lost.map(name => `count(${identifier(name)}) > 0`),
+    ...lost.map(name => `count(${identifier(stored.get(name)!)}) > 0`),
   ]
   const found = await connection.runAndReadAll(`SELECT ${list.join(', ')} FROM read_parquet(${literal(path)}, hive_partitioning = false)`)
   const row = found.getRows()[0] as [string, number, number, DuckDBListValue | null, number, number, number, ...boolean[]]
@@ -65,7 +76,8 @@ async function describe(connection: DuckDBConnection, path: string, lost: readon
   const flaws = [...new Set((lists?.items ?? []).flatMap(text => JSON.parse(text as string) as RowFlaw[]))]
   await using file = await localReader(path)
   // No statistics for hidden columns, nor for these names: a table snapshot would mistake them for the record columns of a topic.
-  const isStated = (name: string): boolean => !name.startsWith(hiddenPrefix) && !['partition', 'offset', 'timestamp'].includes(name)
+  const isStated = (name: string): boolean =>
+    !name.startsWith(hiddenPrefix) && !['partition', 'offset', 'timestamp'].some(part => name === part || name === stored.get(part))
   const stated = statsOfFooter(await readFooter(file)).filter(({ path: [name] }) => isStated(name!))
   const stats = { numRecords, minValues: {}, maxValues: {}, nullCount: {} }
   addColumnStats(stated, stats.minValues, stats.maxValues, stats.nullCount)

@@ -23,7 +23,15 @@ const tables = new WeakMap<readonly ValueField[], readonly DeltaField[]>()
 
 /** The columns of a table that has these typed ones. Decoded fields have the type `json`. */
 export function tableFields(fields: readonly ValueField[]): readonly DeltaField[] {
-  return tables.get(fields) ?? tables.set(fields, withJson(fieldsOf(withValueFields(newTable, fields) ?? newTable), fields)).get(fields)!
+  return (
+    tables.get(fields) ??
+    tables.set(fields, withJson(fieldsOf(withValueFields(newTable, withZones(fields)) ?? newTable), fields)).get(fields)!
+  )
+}
+
+/** The statement casts local times itself, however the table of its source stores them. */
+function withZones(fields: readonly ValueField[]): ValueField[] {
+  return fields.map(({ type, ...field }) => ({ ...field, isLocal: false, type: typeof type === 'string' ? type : withZones(type) }))
 }
 
 function withJson(columns: readonly DeltaField[], fields: readonly ValueField[]): readonly DeltaField[] {

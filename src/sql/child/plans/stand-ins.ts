@@ -32,13 +32,15 @@ export async function planOver(
   const plan = await planOf(connection, syntax.select)
   if (plan === null) {
     if (!isPivot) await resultColumnsOf(connection, sql)
-    const reads = views.map(({ columns }) => ({ paths: columns.map(({ name }) => [name]), compared: [] }))
+    const reads = views.map(({ columns }) => ({ paths: columns.map(({ physicalName }) => [physicalName]), compared: [] }))
     return { plan: { reads, conversions: [] }, scans: null }
   }
   const all = scansIn(plan, limit, standIns)
   const scans = Array.from(standIns.keys(), name => all.filter(({ table }) => table === name))
   const reads = scans.map(own => {
-    const paths = own.flatMap(scan => scan.paths.map(path => path.slice(0, isPivot ? 1 : undefined).map(({ name }) => name)))
+    const paths = own.flatMap(scan =>
+      scan.paths.map(path => path.slice(0, isPivot ? 1 : undefined).map(({ physicalName }) => physicalName)),
+    )
     const [first = [], ...others] = isPivot ? [] : own.map(({ condition }) => comparedIn(condition))
     return own.length === 0 ? null : { paths, compared: first.filter(path => others.every(other => other.includes(path))) }
   })
@@ -51,7 +53,7 @@ export async function planOver(
 /** Returns the paths at which a row must have a value that is equal to, greater or less than a constant. */
 function comparedIn(condition: Condition): string[] {
   if (!('parts' in condition))
-    return 'value' in condition && condition.kind !== '<>' ? [condition.path.map(({ name }) => name).join('\0')] : []
+    return 'value' in condition && condition.kind !== '<>' ? [condition.path.map(({ physicalName }) => physicalName).join('\0')] : []
   const [first = [], ...others] = condition.parts.map(comparedIn)
   return condition.kind === 'and' ? [first, ...others].flat() : first.filter(path => others.every(other => other.includes(path)))
 }

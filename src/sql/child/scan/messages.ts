@@ -5,7 +5,7 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import type { DuckDBDataChunk, DuckDBVector } from '@duckdb/node-api'
 import { isValid } from '../../../../storage/parquet/arrow-views.ts'
-import { footerLength, footerTailBytes, parseFooter } from '../../../../storage/parquet/format/footer.ts'
+import { footerLength, footerTailBytes, topicFooter } from '../../../../storage/parquet/format/footer.ts'
 import type { ParquetFooter } from '../../../../storage/parquet/format/footer.ts'
 import { restoredGroupOf } from '../../../../storage/parquet/row-group-reader.ts'
 import type { RestoredGroup } from '../../../../storage/parquet/row-group-reader.ts'
@@ -69,7 +69,7 @@ export class Messages {
 
 function footerIn(fd: number): ParquetFooter {
   const end = fstatSync(fd).size - footerTailBytes
-  return parseFooter(bytesIn(fd, end - footerLength(bytesIn(fd, end, end + footerTailBytes)), end))
+  return topicFooter(bytesIn(fd, end - footerLength(bytesIn(fd, end, end + footerTailBytes)), end))
 }
 
 function bytesIn(fd: number, start: number, end: number): Uint8Array {

@@ -198,7 +198,7 @@ export class Selection {
     if (file.isMisstated === true) return {}
     const { offsets, timesMs } = file
     const type = typeAt(path)
-    const column = path.length === 1 && type.kind === 'primitive' ? `${path[0]!.physicalName} ${type.name}` : null
+    const column = path.length === 1 && type.kind === 'primitive' ? `${path[0]!.name} ${type.name}` : null
     if (column === 'offset long' && offsets !== undefined) return { min: BigInt(offsets[0]), max: BigInt(offsets[1]) }
     if (column === 'timestamp timestamp' && timesMs !== undefined)
       return { min: BigInt(timesMs[0]) * 1000n, max: BigInt(timesMs[1]) * 1000n }

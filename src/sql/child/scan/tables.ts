@@ -177,10 +177,12 @@ export class Tables {
 /** Returns what a scan of a view needs of its table. A null in a column of the messages may stand for any value of its field. */
 function scanOfTable({ condition, stop }: Scan, table: MountedTable, follows: View['follows']): Pick<Scan, 'condition' | 'stop'> {
   const isFixed = ({ name }: DeltaField): boolean => table.fixedColumns.includes(name)
+  // The stand-in of a view has the internal names as the physical ones.
+  const isOfFixed = ([first]: FieldPath): boolean => table.fixedColumns.includes(first!.physicalName)
   const pathOf = (path: FieldPath): FieldPath | null => {
-    if (follows === 'nothing' || path[0]!.name === 'value' || (follows === 'records' && !isFixed(path[0]!))) return null
+    if (follows === 'nothing' || path[0]!.physicalName === 'value' || (follows === 'records' && !isOfFixed(path))) return null
     const own: DeltaField[] = []
-    for (const { name } of path) {
+    for (const { physicalName: name } of path) {
       const type = own.at(-1)?.type ?? { kind: 'struct', fields: table.fields }
       const field = type.kind === 'struct' ? type.fields.find(one => one.name === name) : undefined
       if (field === undefined) return null
@@ -188,7 +190,7 @@ function scanOfTable({ condition, stop }: Scan, table: MountedTable, follows: Vi
     }
     return typeText(typeAt(own)) === typeText(typeAt(path)) ? own : null
   }
-  const path = stop?.order && isFixed(stop.order.path[0]!) ? pathOf(stop.order.path) : null
+  const path = stop?.order && isOfFixed(stop.order.path) ? pathOf(stop.order.path) : null
   const mayStop = follows !== 'nothing' && stop?.counted === 'result' && (stop.order === undefined || path !== null)
   return {
     condition: despiteNulls(withPaths(condition, pathOf), column => !isFixed(column)),

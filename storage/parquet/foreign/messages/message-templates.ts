@@ -39,7 +39,7 @@ export function rowsThatPrint(template: string, messages: ReadonlyMap<number, Ui
   const file = writeColumns(
     [arraysOf(new Map([...vectors, [templateColumn, templates]]))],
     { from: new Int32Array(rows.length), rows },
-    'none',
+    { compression: 'none' },
   )
   const footer = footerOf(file)
   const typed = readTypedRows(footer, footer.rowGroups[0]!, typedSchemaOf(footer).leaves, ({ start, end }) => file.subarray(start, end))

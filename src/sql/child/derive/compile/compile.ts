@@ -33,6 +33,7 @@ import { isFurther } from '../typed-fields.ts'
 import { aliasOf, aliasesIn, nameOf, namesIn, nodesOf, parsed, refusal, selectOf, selectsOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import { UsedMembers } from './used-members.ts'
+import { toInternalNames } from './table-names.ts'
 
 type Result = ReturnType<DeriveCalls['compile']>
 /** The rewritten query with the columns that DuckDB infers, and functions that print and try further statements over its sources. */
@@ -47,8 +48,12 @@ export async function compile(connection: DuckDBConnection, input: Query): Promi
   return { ...result, findings: { ...result.findings, keyForms } }
 }
 
-async function compileQuery(connection: DuckDBConnection, { sql, sources: given, copiesParts = false }: Query): Promise<Result> {
+async function compileQuery(
+  connection: DuckDBConnection,
+  { sql, sources: given, copiesParts = false, fieldNames }: Query,
+): Promise<Result> {
   const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
+  if (fieldNames !== undefined) toInternalNames(query, given, fieldNames)
   const declarations = new Declarations(query, given)
   const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access)
   const compileBy = async (rewriter: Rewriter): Promise<Result> =>

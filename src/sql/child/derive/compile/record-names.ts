@@ -10,6 +10,8 @@ import { isPart } from './outputs.ts'
 import type { SourceUse } from './source-use.ts'
 import { aliasOf, argumentsOf, changedBy, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
+import { partNamed, recordNameOf } from '../../../../../storage/record-names.ts'
+import { ofRecordMark } from './table-names.ts'
 
 /**
  * Returns the bare names of record parts, such as `timestamp` without `record.`, by which the query may mean a field that is yet to come.
@@ -22,7 +24,7 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
   const decoded = new Set(nodes.flatMap(node => (folded(node.function_name ?? '') === 'decode' ? argumentsOf(node) : [])))
   const isOtherTable = (name: string): boolean => folded(name) !== recordAlias && tables.has(folded(name))
   const partsIn = (some: readonly Node[]): string[] =>
-    namesIn(some.filter(node => !decoded.has(node) || node.class !== 'COLUMN_REF'))
+    namesIn(some.filter(node => (!decoded.has(node) && !(ofRecordMark in node)) || node.class !== 'COLUMN_REF'))
       .map(([first, second]) => folded(second !== undefined && isOtherTable(first!) ? second : first!))
       .filter(isOwnName)
   const stars = nodes.filter(node => node.class === 'STAR' && tables.has(folded(node.relation_name ?? [...tables][0] ?? '')))
@@ -37,10 +39,7 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
       name =>
         `For the field, write value_${name}. A star stands only for the fields of the message, and not for the ${name} of the Kafka record.`,
     ],
-    [
-      partsIn(nodes),
-      name => `For the field, write value_${name}. For that of the record, write ${recordAlias}.${name} and FROM topic AS ${recordAlias}.`,
-    ],
+    [partsIn(nodes), name => `For the field, write value_${name}. For that of the record, write ${recordNameOf(partNamed(name) ?? name)}.`],
     [given.filter(isPart), name => `To write the field, say AS value_${name}. To set that of the record, say AS "${recordAlias}.${name}".`],
   ]
   for (const [names, hint] of bare) {
@@ -59,7 +58,9 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
   // If the fields of the sources are known, `SELECT key, headers` can only be meant to pass those of the record on.
   const passing = items.filter(({ alias, column_names: path }) => alias === undefined && /^(key|headers)$/i.test(path?.at(-1) ?? ''))
   const certain = new Set(uses.every(({ all }) => all.some(({ isDeclared }) => !isDeclared)) ? passing : [])
-  return [...new Set(partsIn(nodes.filter(node => !certain.has(node))))]
+  const doubtful = [...new Set(partsIn(nodes.filter(node => !certain.has(node))))]
+  for (const node of nodes) delete node[ofRecordMark]
+  return doubtful
 }
 
 /**

@@ -1,0 +1,155 @@
+/** A field keeps its name, in the table and in SQL, and the record stays whole whatever its columns are called. */
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { apiAt, refused } from '../admin/support.ts'
+import { patient, rowsOf } from '../sql/support.ts'
+import { eventually } from '../support/broker.ts'
+import { DeltaReader, noDeltaReaders } from '../support/delta-reader.ts'
+import { startEmbeddedBroker } from '../support/embedded-broker.ts'
+
+const broker = await startEmbeddedBroker({ args: [...Object.entries(patient).flat(), '--table-flush-interval-ms', '60000'] })
+after(() => broker.stop())
+const api = apiAt(broker.http)
+
+const usual = ['partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers']
+const reading = (n: number) => ({ id: n, offset: 10 * n, timestamp: `2020-03-0${n}T10:00:00Z`, key: `field ${n}`, value: n + 0.5 })
+
+/** Each call makes a file. */
+async function flush(topic: string, ...messages: (object | string)[]): Promise<void> {
+  const records = messages.map((one, at) => ({ key: `k${at}`, value: typeof one === 'string' ? one : JSON.stringify(one) }))
+  await api.call('POST /topics/:topic/records', { topic, records })
+  await rowsOf(api, `SELECT count(*) FROM ${topic}`)
+}
+
+async function create(name: string, messages: (object | string)[], configs = {}): Promise<void> {
+  await api.call('POST /topics', { name, partitions: 1, configs })
+  await flush(name, ...messages)
+}
+
+const tableOf = (topic: string) => api.call('GET /topics/:topic/table', { topic })
+const columnsOf = async (topic: string): Promise<string[]> => (await tableOf(topic)).columns.map(({ name }) => name)
+const pathOf = (topic: string): string => `${broker.store}/topics/${topic}`
+
+async function expect(sql: string, ...rows: unknown[][]): Promise<void> {
+  assert.deepEqual(await rowsOf(api, sql), rows, sql)
+}
+
+async function alter(topic: string, configs: Record<string, string>): Promise<void> {
+  await api.call('PATCH /topics/:topic/configs', { topic, configs })
+}
+
+test('the fields of the first rows get the names of the record, whose columns get others', async () => {
+  await create('readings', [reading(1), reading(2)])
+  const record = ['partition', 'recordOffset', 'recordTimestamp', 'timestampType', 'recordKey', 'valueBytes', 'headers', 'valueTemplate']
+  assert.deepEqual(await columnsOf('readings'), [...record, 'id', 'offset', 'timestamp', 'key', 'value'])
+  await flush('readings', reading(3))
+  await expect(`SELECT "offset", key, value, timestamp::DATE::VARCHAR FROM readings WHERE id = 2`, [20, 'field 2', 2.5, '2020-03-02'])
+  await expect(`SELECT count(*) FROM readings WHERE timestamp < '2021-01-01' AND recordTimestamp > '2021-01-01' AND "offset" >= 20`, [2])
+  await expect('SELECT id, decode(recordKey), decode(recordValue) FROM readings WHERE recordOffset = 2', [
+    3,
+    'k0',
+    JSON.stringify(reading(3)),
+  ])
+  await expect('SELECT id FROM readings ORDER BY "offset" DESC LIMIT 1', [3])
+  await expect('SELECT value_value, record."offset", decode(record.key), decode(key) FROM readings record WHERE id = 2', [
+    2.5,
+    1,
+    'k1',
+    'k1',
+  ])
+  const shown = (await api.call('POST /sql', { sql: 'FROM readings LIMIT 1' })).columns.map(({ name }) => name)
+  assert.deepEqual(shown, [...record.slice(0, 5), 'recordValue', 'headers', 'id', 'offset', 'timestamp', 'key', 'value'])
+  assert.deepEqual((await rowsOf(api, "SELECT column_name FROM information_schema.columns WHERE table_name = 'readings'")).flat(), shown)
+  assert.deepEqual((await tableOf('readings')).notices, [])
+})
+
+test('other tables keep the usual names, and recordKey works on each', async () => {
+  await create('texts', ['a line'])
+  await create('orders', [{ id: 1, recordOffset: 7 }])
+  assert.deepEqual((await columnsOf('texts')).slice(0, 7), usual)
+  assert.deepEqual((await columnsOf('orders')).slice(0, 7), usual.with(5, 'valueBytes'))
+  await expect('SELECT recordOffset, decode(recordKey), decode(recordValue) FROM texts', [0, 'k0', 'a line'])
+  await expect('SELECT recordOffset, "offset", decode(value) FROM orders', [7, 0, '{"id":1,"recordOffset":7}'])
+  await create('raw', [{ recordKey: 'a field' }], { 'bayou.value.format': 'bytes' })
+  await expect('SELECT recordKey FROM raw', ['a field'])
+})
+
+test('a later field has a prefix until the command that the table names gives it its name', async () => {
+  await create('later', ['a line'])
+  await flush('later', reading(1))
+  await flush('later', 'another line')
+  assert.deepEqual((await columnsOf('later')).slice(-4), ['value_offset', 'value_timestamp', 'value_key', 'value_value'])
+  await refused(api.call('POST /sql', { sql: 'SELECT timestamp FROM later' }), 422, 'INCOMPLETE', /is ambiguous/)
+  const { notices } = await tableOf('later')
+  const [, name, value] = notices.map(({ text }) => /bayou topics alter later --config (\S+)=(\S+)$/.exec(text)).find(Boolean)!
+  await alter('later', { [name!]: value! })
+  await eventually('the swap', async () => (await columnsOf('later')).includes('recordKey'), 60_000)
+  await expect('SELECT recordOffset, "offset", value FROM later ORDER BY 1', [0, null, null], [1, 10, 1.5], [2, null, null])
+
+  await alter('later', { 'bayou.value.format': 'bytes' })
+  await eventually('the usual names', async () => (await columnsOf('later')).slice(0, 7).join() === usual.join(), 60_000)
+  await expect(
+    'SELECT decode(value) FROM later AS record ORDER BY record."offset"',
+    ['a line'],
+    [JSON.stringify(reading(1))],
+    ['another line'],
+  )
+})
+
+test('a derived query keeps a selected field as a field', async () => {
+  await create('source', [reading(1), reading(2)])
+  const sql = 'SELECT recordKey, recordOffset, key, timestamp, value * 2 AS value FROM source WHERE value > 2'
+  await api.call('POST /derived-topics', { name: 'doubled', sql })
+  await eventually('the row', async () => (await rowsOf(api, 'FROM doubled')).length > 0, 60_000)
+  const message = '{"recordOffset":1,"key":"field 2","timestamp":"2020-03-02T10:00:00Z","value":5.0}'
+  await expect(`SELECT decode(recordKey), decode(recordValue), recordTimestamp > '2021-01-01', value FROM doubled`, [
+    'k1',
+    message,
+    true,
+    5,
+  ])
+})
+
+test('the current state and an erasure tell the key of the record from the field', async () => {
+  await create('states', [reading(1), reading(2)], { 'cleanup.policy': 'compact', 'bayou.current.table': 'true' })
+  await flush('states', reading(3))
+  const current = 'SELECT decode(recordKey), key, "offset" FROM current.states ORDER BY 1'
+  await expect(current, ['k0', 'field 3', 30], ['k1', 'field 2', 20])
+  const stored = async () => (await api.call('GET /sql/tables/:name', { name: 'current.states' })).columns.map(({ name }) => name)
+  await eventually('the table', async () => ((await tableOf('states')).current?.rows ?? 0) === 2, 60_000)
+  assert.deepEqual((await stored()).slice(-4), ['offset', 'timestamp', 'key', 'value'])
+  const preview = async (where: string) => (await api.call('POST /topics/:topic/erasures/preview', { topic: 'states', where })).records
+  assert.deepEqual([await preview('"offset" = 20'), await preview('"offset" = 1'), await preview('record."offset" = 1')], [1, 0, 1])
+  await api.call('POST /topics/:topic/erasures', { topic: 'states', where: `key = 'field 2'` })
+  await eventually('the erasure', async () => (await rowsOf(api, current)).length === 1, 60_000)
+  await expect('SELECT id FROM states ORDER BY recordOffset', [1], [3])
+})
+
+test('other programs append fields, or keys and values, and merge the files', { skip: noDeltaReaders }, async t => {
+  const reader = new DeltaReader()
+  t.after(() => reader.close())
+  const configs = { 'bayou.table.poll.interval.ms': '200' }
+  const numbered = (topic: string, offset: number) =>
+    eventually('the offset', async () => (await rowsOf(api, `SELECT max(recordOffset) FROM ${topic}`))[0]![0] === offset, 60_000)
+  await create('shared', [{ offset: 10, value: 1.5 }], configs)
+  await reader.ask({ op: 'insert-select', table: pathOf('shared'), sql: 'SELECT 0::BIGINT AS "offset", 2.5::DOUBLE AS "value"' })
+  await numbered('shared', 1)
+  await reader.ask({ op: 'optimize', table: pathOf('shared') })
+  await flush('shared', { offset: 30, value: 3.5 })
+  const messages = ['{"offset":10,"value":1.5}', '{"offset":0,"value":2.5}', '{"offset":30,"value":3.5}']
+  await expect('SELECT decode(recordValue) FROM shared ORDER BY recordOffset', ...messages.map(one => [one]))
+  assert.deepEqual(await reader.query('duckdb', pathOf('shared'), 'SELECT recordOffset, value FROM {} WHERE "offset" = 0'), [[1, 2.5]])
+
+  await create('plain', [{ id: 1 }], configs)
+  await reader.ask({ op: 'insert-select', table: pathOf('plain'), sql: `SELECT 'k'::BLOB AS "key", 'hello'::BLOB AS "value"` })
+  await numbered('plain', 1)
+  await expect('SELECT decode(key), decode(value) FROM plain ORDER BY "offset"', ['k0', '{"id":1}'], ['k', 'hello'])
+})
+
+test('SQL sees further fields of a topic with fixed columns', async () => {
+  await create('frozen', [{ id: 1 }], { 'bayou.value.columns': 'fixed' })
+  const before = await columnsOf('frozen')
+  await flush('frozen', { id: 2, user: { name: 'Ann' }, amount: 2.5 }, { id: 3, amount: 1 })
+  await expect('SELECT sum(id), max(user.name), sum(amount) FROM frozen', [6, 'Ann', 3.5])
+  assert.deepEqual(await columnsOf('frozen'), before)
+})
