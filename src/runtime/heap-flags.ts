@@ -17,6 +17,9 @@ const garbagePercent = 40
 const helperThread = 'node-V8Worker'
 const helperSteps = 5
 
+/** The greatest value of a flag, over three weeks. */
+const longestDelayMs = 2 ** 31 - 1
+
 /** Must be called before worker threads start, so that their heaps use the same flags. V8 ignores flags that it does not know. */
 export function tuneHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
@@ -29,6 +32,10 @@ export function tuneHeap(): void {
   // The live memory of worker threads is small, so the pages of each data file would exceed the garbage share and trigger a full
   // collection. V8 starts no marking below this heap size, or below twice that including external memory.
   setFlagsFromString('--initial-old-space-size=32')
+  // In a pause, V8 would collect although nothing is allocated. That frees the hidden classes of the objects of requests and files, and
+  // all code that was compiled for them. The main heap has its memory reducer by now, so that can only be postponed.
+  setFlagsFromString(`--memory-reducer-delay-ms=${longestDelayMs}`)
+  setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${longestDelayMs}`)
   // The main heap has its limit by now, so clear this flag. If it stayed set from NODE_OPTIONS, V8 would ignore the `resourceLimits` of
   // threads.
   setFlagsFromString('--max-old-space-size=0')
