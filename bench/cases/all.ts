@@ -11,6 +11,7 @@ import { interfacesCase } from './interfaces.ts'
 import { kindCases } from './kinds.ts'
 import { latencyCases } from './latency.ts'
 import { lifeCases } from './life.ts'
+import { paceCases } from './pace.ts'
 import { produceCases } from './produce.ts'
 import { schemaKindCases } from './schema-kinds.ts'
 import { securityCases } from './security.ts'
@@ -28,6 +29,7 @@ export const cases: readonly Case[] = [
   ...burstCases,
   ...manyPartitionsCases,
   ...eventCases,
+  ...paceCases,
   ...kindCases,
   ...lifeCases,
   ...schemaKindCases,

@@ -1,4 +1,4 @@
-/** Scales the default sizes of caches and buffers to the container's memory limit (ADR 3), and the number of queries to the machine. */
+/** Scales the default sizes of caches and buffers to the container's memory limit (ADR 3), and the numbers of queries and threads to the machine. */
 import type { LoadedConfig } from './load.ts'
 import { settingOf } from './settings.ts'
 
@@ -11,6 +11,9 @@ const SCALE_MIN = 1 / 8
 const SQL_BYTES_MIN = 256 * MiB
 /** The most queries at a time by default. Each can also take 2 GiB of scratch space, whose size is not known. */
 const QUERIES_MAX = 4
+/** The most Parquet threads by default, because the main thread cannot feed more. Each after the first needs this much further memory. */
+const THREADS_MAX = 4
+const THREAD_BYTES = 256 * MiB
 const SCALED = [
   'cache.bytes',
   'cold.cache.bytes',
@@ -54,12 +57,21 @@ export function withContainerDefaults(given: LoadedConfig, limitBytes: number | 
 
 /** Unless `sql.queries.max` is set, allows a query for each core, as far as they fit into half of the memory. */
 export function withQueryDefault(given: LoadedConfig, room: { readonly bytes: number; readonly cores: number }): LoadedConfig {
+  return withMachineDefault(given, 'sql.queries.max', Math.min(QUERIES_MAX, room.cores, room.bytes / 2 / given.config['sql.memory.bytes']))
+}
+
+/** Unless `table.worker.threads` is set, allows a thread for each core but that of the main thread, as far as they fit into the memory. */
+export function withThreadDefault(given: LoadedConfig, room: { readonly bytes: number; readonly ownCores: number }): LoadedConfig {
+  const fitting = 1 + (room.bytes - USUAL_BYTES) / THREAD_BYTES
+  return withMachineDefault(given, 'table.worker.threads', Math.min(THREADS_MAX, room.ownCores - 1, fitting))
+}
+
+function withMachineDefault(given: LoadedConfig, name: 'sql.queries.max' | 'table.worker.threads', count: number): LoadedConfig {
   const { config, origins } = given
-  const queries = Math.floor(Math.min(QUERIES_MAX, room.cores, room.bytes / 2 / config['sql.memory.bytes']))
-  if (origins['sql.queries.max'] !== 'default' || queries <= 1) return given
+  if (origins[name] !== 'default' || count < 2) return given
   return {
     ...given,
-    config: Object.freeze({ ...config, 'sql.queries.max': queries }),
-    origins: { ...origins, 'sql.queries.max': 'default on this machine' },
+    config: Object.freeze({ ...config, [name]: Math.floor(count) }),
+    origins: { ...origins, [name]: 'default on this machine' },
   }
 }

@@ -6,8 +6,8 @@ import { watchCalm } from '../../storage/tasks/calm.ts'
 const IDLE_SHARE_MIN = 0.1
 
 /** The function returns whether the main thread has been busy since its last call, or flushes compete for the Parquet threads now. */
-export function watchThreads({ clock, idleMs }: Env, workers: { readonly largeEncodes: number }): () => boolean {
+export function watchThreads({ clock, idleMs }: Env, workers: { readonly doEncodesCompete: boolean }): () => boolean {
   if (idleMs === undefined) return () => false
   const wasCalm = watchCalm(clock, idleMs, IDLE_SHARE_MIN)
-  return () => !wasCalm() || workers.largeEncodes > 1
+  return () => !wasCalm() || workers.doEncodesCompete
 }

@@ -42,13 +42,15 @@ export function brokerLimit(): number | null {
 /**
  * The share of this broker in the memory of the machine, and in the cores that its child processes can keep busy. A low priority leaves
  * the broker its turn on a core, but not its part of a CPU quota: when that is used up, the kernel pauses the whole container.
+ * `ownCores` are those that its own threads may use.
  */
-export function brokerRoom(): { readonly bytes: number; readonly cores: number } {
+export function brokerRoom(): { readonly bytes: number; readonly cores: number; readonly ownCores: number } {
   const quota = cpuQuota()
   const spare = quota < cpus().length ? quota - brokerCount() : Infinity
   return {
     bytes: Math.min(totalmem(), containerLimit() ?? Infinity) / brokerCount(),
     cores: Math.min(availableParallelism(), spare) / brokerCount(),
+    ownCores: Math.min(availableParallelism(), quota) / brokerCount(),
   }
 }
 

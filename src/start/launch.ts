@@ -13,7 +13,7 @@ import { SupersededError } from '../../storage/recovery/recovery.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { startBroker } from '../broker.ts'
 import type { BrokerParts, RunningBroker } from '../broker.ts'
-import { withContainerDefaults, withQueryDefault } from '../config/container-memory.ts'
+import { withContainerDefaults, withQueryDefault, withThreadDefault } from '../config/container-memory.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { formatAddress } from '../config/setting.ts'
 import type { Config, SettingName } from '../config/settings.ts'
@@ -78,7 +78,8 @@ interface Started {
 
 /** Resolves when clients can connect. Logs a failure, and rejects with StartError. */
 export async function launch(read: LoadedConfig, host: Host): Promise<LaunchedBroker> {
-  const given = withQueryDefault(withContainerDefaults(read, brokerLimit()), brokerRoom())
+  const room = brokerRoom()
+  const given = withThreadDefault(withQueryDefault(withContainerDefaults(read, brokerLimit()), room), room)
   for (const { settings, message } of given.warnings) host.log.warn({ settings }, message)
   const { loaded: withDefaults, providers } = await withStoreDefaults(given, realEnv.variables)
   const loaded = { ...withDefaults, providers, files: ownFiles(withDefaults.config) }

@@ -66,6 +66,7 @@ export function engineOptions(
     ...(pollsRarely && { untouchedTablePollMs: UNTOUCHED_TABLE_POLL_MS }),
     flush: {
       parquetCompression,
+      threads: config['table.worker.threads'],
       topicsAtOnce: TOPICS_FLUSHED_AT_ONCE,
       retryMs: FLUSH_RETRY_MS,
       intervalMinMs: FLUSH_INTERVAL_MIN_MS,

@@ -1,7 +1,7 @@
 /**
  * Data files of a flush: batches are encoded to Parquet in worker threads and written to the store. Usually there is one file, or one for
- * each partition if the table is partitioned by it. Damaged batches are left out, kept under `quarantine/` for the operator, and reported, so
- * that they do not stop the flushes of their topic.
+ * each partition if the table is partitioned by it. A large commit has a file for each thread. Damaged batches are left out, kept under
+ * `quarantine/` for the operator, and reported, so that they do not stop the flushes of their topic.
  *
  * A plan cannot know how large its files will be: a batch may be thousands of times smaller than its rows in Parquet. So memory is bounded
  * here, by the sizes that the encoder finds (P8).
@@ -25,6 +25,7 @@ import type { RecordNames } from '../record-names.ts'
 import { encodeChecked } from './checked-encode.ts'
 import type { RunInput } from './checked-encode.ts'
 import type { FlushObserver } from './flush-observer.ts'
+import { divided, inTableOrder } from './flush-plan.ts'
 import type { PlannedRun } from './flush-plan.ts'
 import { PacedPuts } from './paced-puts.ts'
 import { RegistryWaits } from './registry-waits.ts'
@@ -38,7 +39,7 @@ export interface DataFilesDependencies {
   readonly env: Env
   readonly store: ObjectStore
   readonly readLane: (refs: readonly LaneRef[]) => Promise<readonly Uint8Array[]>
-  readonly options: { readonly parquetCompression: 'zstd' | 'snappy' | 'none'; readonly fileLimits?: FileLimits }
+  readonly options: { readonly parquetCompression: 'zstd' | 'snappy' | 'none'; readonly fileLimits?: FileLimits; readonly threads?: number }
   readonly observer: FlushObserver
 }
 
@@ -64,6 +65,8 @@ interface PlannedFile {
   readonly encodes: Slots
   /** Wraps each wait for the schema registry, so that the flush lends its slot to another topic meanwhile. */
   readonly aside?: Aside | undefined
+  /** Resolves when the earlier files of the commit are encoded, or have failed. */
+  readonly turn?: Promise<unknown> | undefined
 }
 
 interface EncodedRuns {
@@ -91,8 +94,8 @@ const PROMPT_FILES_MAX = 16
 /** Files of one commit that are encoded or written at once. */
 const FILES_AT_ONCE = 8
 const FILES_AT_ONCE_OF_MANY = 16
-/** Files encoded at once, over all topics: each takes working memory, and the few threads would not be faster with more. */
-const ENCODES_AT_ONCE = 2
+/** A commit is divided among the threads only as far as each file gets this many bytes of batches, nearly a row group. */
+const THREAD_BYTES_MIN = 7 * 1024 * 1024
 /** A flush of at most this size takes hardly any memory, and spends its time waiting for the store and for the worker thread. */
 export const SMALL_FLUSH_BYTES = 256 * 1024
 const SMALL_ENCODES_AT_ONCE = 8
@@ -112,14 +115,20 @@ const NONE: readonly never[] = []
 
 export class DataFiles {
   readonly #deps: DataFilesDependencies
-  readonly #encodes = new Slots(ENCODES_AT_ONCE)
+  /** Over all topics, a file for each thread and one that is ready for them: each takes working memory. */
+  readonly #encodes: Slots
   readonly #smallEncodes = new Slots(SMALL_ENCODES_AT_ONCE)
   readonly #waits = new RegistryWaits()
+  /** The shards whose last write failed. They try again on one thread, since `TypedEncoding` counts the files that fail in a row. */
+  readonly #failing = new WeakSet<FlushedShard>()
+  readonly #threads: number
   #unwrittenBytes = 0
   #fileLimits: FileLimits
 
   constructor(deps: DataFilesDependencies) {
     this.#deps = deps
+    this.#threads = deps.options.threads ?? 1
+    this.#encodes = new Slots(this.#threads + 1)
     this.#fileLimits = deps.options.fileLimits ?? FILE_LIMITS
   }
 
@@ -130,9 +139,12 @@ export class DataFiles {
   async write(shard: FlushedShard, runs: readonly PlannedRun[], options: WriteOptions): Promise<readonly WrittenFile[]> {
     const { withoutGone, encoded, slots, names, layout = shard.table.snapshot.layout } = options
     const files: WrittenFile[] = []
-    const groups = layout.sharesFiles ? sharedGroups(runs, commitBytesMax(shard)) : runs.map(run => [run])
-    const batches = this.#batchesOf(groups.flat(), withoutGone)
     const bytes = runs.reduce((sum, { run }) => sum + run.bytes, 0)
+    const threads = this.#failing.delete(shard) ? 1 : Math.min(this.#threads, FILES_AT_ONCE, Math.floor(bytes / THREAD_BYTES_MIN) || 1)
+    const groups = divided(runs, threads).flatMap(own =>
+      layout.sharesFiles ? sharedGroups(own, commitBytesMax(shard)) : own.map(run => [run]),
+    )
+    const batches = this.#batchesOf(groups.flat(), withoutGone)
     const aside = slots && this.#waits.asideOf(slots, bytes)
     const encodes = groups.length === 1 && bytes <= SMALL_FLUSH_BYTES ? this.#smallEncodes : this.#encodes
     if (bytes > SMALL_FLUSH_BYTES && bytes <= READ_AHEAD_BYTES_MAX) await batches.readAhead()
@@ -147,9 +159,12 @@ export class DataFiles {
       if (rest.length > 0 && errors.length === 0)
         queue.unshift({ runs: rest, batches: this.#batchesOf(rest, withoutGone), layout, names, encodes: this.#encodes, aside })
     }
+    let allEncoded: Promise<unknown> | undefined
     const work = async (): Promise<void> => {
       for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-        const file = await this.#writeFile(shard, next, paced, onEncoded)
+        const [turn, { promise, resolve }] = [allEncoded, Promise.withResolvers<void>()]
+        allEncoded = turn?.then(() => promise) ?? promise
+        const file = await this.#writeFile(shard, { ...next, turn }, paced, rest => (resolve(), onEncoded(rest))).finally(resolve)
         if (file === null) continue
         writtenBytes += file.bytes
         files.push(isHeld && writtenBytes <= HELD_BYTES_MAX ? file : released(file))
@@ -161,7 +176,8 @@ export class DataFiles {
     }
     const atOnce = Math.min(paced === null ? FILES_AT_ONCE : FILES_AT_ONCE_OF_MANY, groups.length)
     await Promise.all(Array.from({ length: atOnce }, () => work().catch(stop)))
-    if (errors.length === 0) return files
+    if (errors.length === 0) return files.sort((a, b) => inTableOrder(a.runs[0]!, b.runs[0]!))
+    this.#failing.add(shard)
     await this.abandon(shard, files)
     throw errors[0]
   }
@@ -243,9 +259,9 @@ export class DataFiles {
 
   async #encode(
     shard: FlushedShard,
-    { runs, batches, layout, names, encodes, aside }: PlannedFile,
+    { runs, batches, layout, names, encodes, aside, turn }: PlannedFile,
     request: Pick<EncodeRequest, 'prompt' | 'fileLimits'>,
-    workers = shard.encoding.encoderWith(work => encodes.aside(aside?.(work) ?? work)),
+    workers = shard.encoding.encoderWith(work => encodes.aside(aside?.(work) ?? work), turn),
   ): Promise<EncodedRuns> {
     const { options, env, observer } = this.#deps
     const held: BatchMemory[] = []
@@ -288,11 +304,11 @@ export class DataFiles {
   }
 }
 
-/** Sorts runs by partition and groups them into files of at most about `bytesMax`. A file has at most one run of each partition. */
+/** Groups sorted runs into files of at most about `bytesMax`. A file has at most one run of each partition. */
 function sharedGroups(runs: readonly PlannedRun[], bytesMax: number): PlannedRun[][] {
   const groups: PlannedRun[][] = []
   let bytes = 0
-  for (const planned of runs.toSorted((a, b) => a.log.partition - b.log.partition || a.run.fromOffset - b.run.fromOffset)) {
+  for (const planned of runs) {
     const group = groups.at(-1)
     bytes += planned.run.bytes
     if (group !== undefined && bytes <= bytesMax && group.at(-1)!.log !== planned.log) group.push(planned)

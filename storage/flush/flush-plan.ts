@@ -9,6 +9,7 @@
  * result.
  */
 import { isControl, isTransactional } from '../../protocol/records/batch.ts'
+import { splitRun } from '../partition/batch-list.ts'
 import type { BatchRun, FlushRun } from '../partition/batch-list.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import type { EndedTransaction, TopicTransaction } from '../partition/transactions.ts'
@@ -214,6 +215,30 @@ function pieces(
     runs.push({ log, run: { fromOffset, endOffset, batches: all.pick(picks.slice(from, to)), bytes } })
   }
   return runs
+}
+
+/** Sorts runs by partition and offset, and divides them between batches into at most `count` lists of about the same size. */
+export function divided(runs: readonly PlannedRun[], count: number): PlannedRun[][] {
+  const share = bytesOf(runs) / count
+  const lists: PlannedRun[][] = [[]]
+  let bytes = 0
+  for (const { log, run } of runs.toSorted(inTableOrder)) {
+    let rest = run
+    for (let i = 0, from = 0; count > 1 && i < run.batches.length; bytes += run.batches.weight(i++)) {
+      if (lists.length === count || bytes < share * lists.length) continue
+      const [head, tail] = splitRun(rest, i - from)
+      if (head !== null) lists.at(-1)!.push({ log, run: head })
+      lists.push([])
+      rest = tail
+      from = i
+    }
+    lists.at(-1)!.push({ log, run: rest })
+  }
+  return lists
+}
+
+export function inTableOrder(a: PlannedRun, b: PlannedRun): number {
+  return a.log.partition - b.log.partition || a.run.fromOffset - b.run.fromOffset
 }
 
 function bytesOf(runs: readonly PlannedRun[]): number {

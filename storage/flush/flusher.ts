@@ -68,6 +68,8 @@ export interface FlusherDependencies extends RoundsDependencies {
 export interface FlusherOptions {
   /** Overrides the default sizes at which a flush ends a data file and begins the next (`FILE_LIMITS` in `data-files.ts`). */
   readonly fileLimits?: FileLimits
+  /** The number of Parquet threads. Default: 1. */
+  readonly threads?: number
   readonly parquetCompression: 'zstd' | 'snappy' | 'none'
   /** Time until the next attempt if a table cannot be written. */
   readonly retryMs: number

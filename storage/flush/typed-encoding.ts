@@ -103,15 +103,18 @@ export class TypedEncoding {
 
   /**
    * Like `encoder`, but passes each wait for the schema registry through `aside`, so that the caller can let other topics proceed
-   * meanwhile.
+   * meanwhile. `turn` is that of `Encoding`.
    */
-  encoderWith(aside: Aside): Encoder {
+  encoderWith(aside: Aside, turn?: Promise<unknown>): Encoder {
     const { config, table } = this.#shard
     const { values } = config
     if (!table.isLoaded) return this.#workers
     const isClosed = this.#services !== undefined && isClosing(table.snapshot.metadata, this.#services.clock.now())
     this.hasNews ||= values !== undefined && isClosed
-    return this.#named(request => (values === undefined || isClosed ? this.#workers.encode(request) : this.#encode(values, request, aside)))
+    return this.#named(
+      request => (values === undefined || isClosed ? this.#workers.encode(request) : this.#encode(values, request, aside, turn)),
+      () => turn && aside(turn),
+    )
   }
 
   /** Undefined while the next file may choose them. */
@@ -120,13 +123,14 @@ export class TypedEncoding {
     return config.values?.hasNewLayout === true && isUnused(table.snapshot) ? this.#firstNames : namesOf(table.snapshot.metadata)
   }
 
-  /** Of the first files of a table, the one that ends first chooses the names. The others are encoded again if they have chosen others. */
-  #named(encode: Encoder['encode']): Encoder {
+  /** The first file of a table chooses the names. The others are encoded again if they have chosen others. */
+  #named(encode: Encoder['encode'], inTurn: () => Promise<unknown> | undefined): Encoder {
     return {
       encode: async request => {
         const names = request.names ?? this.#names
         const file = await encode({ ...request, names, choosesNames: names === undefined })
         if (names !== undefined || file.rows === 0) return file
+        await inTurn()
         this.#firstNames ??= file.names ?? ''
         return this.#firstNames === (file.names ?? '') ? file : await encode({ ...request, names: this.#names })
       },
@@ -158,11 +162,11 @@ export class TypedEncoding {
     return await encodeGrowing({ config, columns: new GrowingColumns(() => all, epoch), lookups: await this.lookupsFor(config) }, attempt)
   }
 
-  async #encode(config: ValuesConfig, request: Request, aside: Aside): Promise<EncodedFile> {
+  async #encode(config: ValuesConfig, request: Request, aside: Aside, turn?: Promise<unknown>): Promise<EncodedFile> {
     const { columns, hasOldRules } = this
     const lookups = await this.lookupsFor(config, aside)
     try {
-      const encoding = { config: { ...config, hasOldRules }, columns, lookups, aside }
+      const encoding = { config: { ...config, hasOldRules }, columns, lookups, aside, turn }
       const file = await encodeGrowing(encoding, values => this.#workers.encode({ ...request, values }))
       this.#failures = 0
       // Older rows may have values for a new column.

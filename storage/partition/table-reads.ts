@@ -1,10 +1,11 @@
 /**
  * Reads below the flushed offset: rows of the topic's table, turned back into record batches by the Parquet workers. A *chunk* is the
  * batches decoded from one range of offsets. Chunks are cached within a byte budget, and the next chunks of a sequential reader are decoded
- * ahead. The reads of one fetch form a `ReadSet`, and share its part of that budget.
+ * ahead, on several threads if they have typed columns. The reads of one fetch form a `ReadSet`, and share its part of that budget.
  */
 import { lastOffset as lastOffsetOf } from '../../protocol/records/batch.ts'
 import type { DeltaTable } from '../delta/table.ts'
+import { hasTemplateColumn } from '../delta/value-columns.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { CodecName } from '../../protocol/records/compression.ts'
@@ -29,6 +30,8 @@ import type { OffsetAndTimestamp, PartitionLog } from './types.ts'
 export interface TableReadsOptions {
   /** Size limit of the cache of decoded chunks. */
   readonly cacheBytes: number
+  /** The number of Parquet threads. Default: 1. */
+  readonly threads?: number
   /** Codec of the rebuilt batches of a topic (`compression.type`). */
   readonly compressionOf: (shardId: ShardId) => CodecName | 'producer'
 }
@@ -47,11 +50,19 @@ export interface TableReadsDependencies {
  * names, because each fetch names them again.
  */
 const PLACED_PARTS_MAX = 8
-/** Most chunks that are decoded ahead of a reader. */
-const CHUNKS_AHEAD = 2
+
+interface PlannedLoad {
+  /** Expected size of the chunk. */
+  readonly bytes: number
+  /**
+   * If set, the chunk ends here at the latest, so that another thread can begin the next one. Otherwise it ends with a row group, and only
+   * its decoder finds out where.
+   */
+  readonly end?: Offset
+}
 
 /** A chunk that is being decoded. */
-interface Loading {
+interface Loading extends PlannedLoad {
   /** Number of callers that wait for it. The chunk is held once for each. */
   readers: number
   /**
@@ -59,8 +70,6 @@ interface Loading {
    * the flushed offsets.
    */
   readonly rowsAsOf: number
-  /** Expected size of the chunk. */
-  readonly bytes: number
   readonly chunk: Promise<Chunk>
 }
 
@@ -81,7 +90,8 @@ interface PartitionReads {
   readonly loading: Map<Offset, Loading>
   /** The newest read, and the offset after its chunk. */
   reader: { readonly reading: Reading; readonly next: Offset } | null
-  isReadingAhead: boolean
+  /** The running calls of `#readAhead`. */
+  readsAhead: number
   /** Average bytes per offset in the last chunk. */
   offsetBytes: number
   /** Size of the largest chunk so far; 0 before the first one. */
@@ -96,6 +106,7 @@ export class TableReads implements ColdReads {
   readonly #partitions = new WeakMap<DeltaTable, Map<number, PartitionReads>>()
   /** The read positions of each log, and the chunks that its last read used, because a read joins its `ReadSet` before it has the table. */
   readonly #positions = new WeakMap<PartitionLog, { readonly positions: ReadPosition[]; reads: PartitionReads | null }>()
+  readonly #threads: number
   #lastDecode = 0
   /** Attached topics share this cache. */
   readonly cache: ChunkCache
@@ -106,6 +117,7 @@ export class TableReads implements ColdReads {
 
   constructor(deps: TableReadsDependencies) {
     this.#deps = deps
+    this.#threads = deps.options.threads ?? 1
     this.cache = new ChunkCache(deps.options.cacheBytes)
     this.#budget = new ReadBudget(deps.options.cacheBytes)
     this.#files = new TableFiles(deps, this.#budget.fileBytes)
@@ -138,7 +150,7 @@ export class TableReads implements ColdReads {
     const known = this.#positions.getOrInsert(log, { positions: [], reads: null })
     const position = ReadPosition.at(known.positions, fromOffset)
     this.#budget.add(position, readSet.partitions === 0)
-    readSet.join(position, fromOffset, known.reads === null ? 0 : heldBytes(known.reads, fromOffset))
+    readSet.join(position, fromOffset, known.reads === null ? 0 : heldBytes(known.reads, fromOffset, this.#threads + 2))
     const table = await this.#files.table(log)
     if (table === null) return []
     const partition = (known.reads = this.#partition(log, table))
@@ -151,9 +163,9 @@ export class TableReads implements ColdReads {
       const cached = this.#cached(partition, from, table)
       cached?.hold()
       const isNew = cached === null && !partition.loading.has(from)
-      const bytes = isNew ? expectedBytes(reading, table, partition, from) : 0
-      if (isNew && !readSet.admits(position, bytes, reading.share.bytes)) return null
-      const chunk = cached ?? (await this.#load(reading, table, partition, from, bytes))
+      const plan = isNew ? planLoad(reading, table, partition, from, this.#threads) : { bytes: 0 }
+      if (isNew && !readSet.admits(position, plan.bytes, reading.share.bytes)) return null
+      const chunk = cached ?? (await this.#load(reading, table, partition, from, plan))
       const { next } = chunk.range
       position.reach(next)
       partition.reader = { reading, next }
@@ -198,7 +210,7 @@ export class TableReads implements ColdReads {
       chunks: new Map(),
       loading: new Map(),
       reader: null,
-      isReadingAhead: false,
+      readsAhead: 0,
       offsetBytes: 0,
       chunkBytesMax: 0,
     }))
@@ -209,7 +221,7 @@ export class TableReads implements ColdReads {
   }
 
   /** Callers that need the same rows share a load, unless rows have changed since it began. The chunk is held for each of them. */
-  #load(reading: Reading, { snapshot }: DeltaTable, partition: PartitionReads, from: Offset, bytes: number): Promise<Chunk> {
+  #load(reading: Reading, { snapshot }: DeltaTable, partition: PartitionReads, from: Offset, plan: PlannedLoad): Promise<Chunk> {
     const { log, position, endOffset } = reading
     const known = partition.loading.get(from)
     if (known?.rowsAsOf === snapshot.rowsEpoch) {
@@ -219,7 +231,7 @@ export class TableReads implements ColdReads {
     position.lastDecode = ++this.#lastDecode
     const load = async (): Promise<Chunk> => {
       try {
-        const range = await this.#files.searching(log, table => this.#decodeChunk(reading, table, from, partition.offsetBytes))
+        const range = await this.#files.searching(log, table => this.#decodeChunk(reading, table, from, plan, partition.offsetBytes))
         if (range !== null && range.next > from) partition.offsetBytes = range.bytes / (range.next - from)
         partition.chunkBytesMax = Math.max(partition.chunkBytesMax, range?.bytes ?? 0)
         const chunk = new Chunk(range ?? { from, next: endOffset, batches: [], bytes: 0, rowsAsOf: -1 }, loading.readers)
@@ -230,23 +242,25 @@ export class TableReads implements ColdReads {
         if (partition.loading.get(from) === loading) partition.loading.delete(from)
       }
     }
-    const loading: Loading = { readers: 1, rowsAsOf: snapshot.rowsEpoch, bytes, chunk: load() }
+    const loading: Loading = { ...plan, readers: 1, rowsAsOf: snapshot.rowsEpoch, chunk: load() }
     partition.loading.set(from, loading)
     return loading.chunk
   }
 
-  /** Loads the chunks that a sequential reader will ask for, one after the other, while its `ReadSet` has memory. Never rejects. */
+  /** Loads the chunks that a sequential reader will ask for, at most one for each thread at a time, while its `ReadSet` has memory. Never rejects. */
   async #readAhead(partition: PartitionReads, table: DeltaTable): Promise<void> {
-    if (partition.isReadingAhead) return
-    partition.isReadingAhead = true
+    if (partition.readsAhead === this.#threads) return
+    partition.readsAhead++
     try {
       for (;;) {
         const from = this.#firstMissing(partition, table)
         if (from === null) return
         const { reading } = partition.reader!
-        const bytes = expectedBytes(reading, table, partition, from)
-        if (!reading.readSet.admitsAhead(bytes, Math.min(reading.share.bytes, this.cache.bytesMax))) return
-        const chunk = await this.#load(reading, table, partition, from, bytes)
+        const plan = planLoad(reading, table, partition, from, this.#threads)
+        if (!reading.readSet.admitsAhead(plan.bytes, Math.min(reading.share.bytes, this.cache.bytesMax))) return
+        const loading = this.#load(reading, table, partition, from, plan)
+        void this.#readAhead(partition, table)
+        const chunk = await loading
         chunk.release()
         // The range is empty, or the cache could not keep it.
         if (this.#cached(partition, from, table) === null) return
@@ -254,25 +268,27 @@ export class TableReads implements ColdReads {
     } catch {
       // A failure is seen by the read that needs the chunk.
     } finally {
-      partition.isReadingAhead = false
+      partition.readsAhead--
     }
   }
 
+  /** Where the first chunk ahead of the reader begins that is neither decoded nor under way. Null if that is too far, or not known yet. */
   #firstMissing(partition: PartitionReads, table: DeltaTable): Offset | null {
     const { reading } = partition.reader!
     let { next } = partition.reader!
-    for (let ahead = 0; ahead < CHUNKS_AHEAD && next < reading.endOffset; ahead++) {
-      const known = this.#cached(partition, next, table)
-      if (known === null) return next
-      next = known.range.next
+    for (let ahead = 0; ahead <= this.#threads && next < reading.endOffset; ahead++) {
+      const [known, loading] = [this.#cached(partition, next, table), partition.loading.get(next)]
+      if (known === null && loading?.rowsAsOf !== table.snapshot.rowsEpoch) return next
+      next = known?.range.next ?? loading!.end ?? Infinity
     }
     return null
   }
 
-  async #decodeChunk(reading: Reading, table: DeltaTable, from: Offset, offsetBytes: number): Promise<DecodedRange> {
+  async #decodeChunk(reading: Reading, table: DeltaTable, from: Offset, { end }: PlannedLoad, offsetBytes: number): Promise<DecodedRange> {
     const { log, share, readBytes, endOffset } = reading
+    const size = end === undefined ? share.chunk : { ...share.chunk, enough: share.chunk.max }
     const snapshot = await this.#files.snapshot(log, table)
-    const { parts } = planChunk(snapshot, log.partition, from, endOffset, share.chunk, offsetBytes)
+    const { parts } = planChunk(snapshot, log.partition, from, end ?? endOffset, size, offsetBytes)
     const rowsAsOf = snapshot.rowsEpoch
     // Prefetch files only from the second chunk on, because the reader may want no more than the first.
     const isReplay = offsetBytes > 0
@@ -280,12 +296,12 @@ export class TableReads implements ColdReads {
     const order = {
       source: this.#sourceOf(log, table),
       parts,
-      size: share.chunk,
+      size,
       readBytes,
       aheadBytes: isReplay ? share.ownAheadBytes : 0,
       epochOf: (offset: Offset) => log.epochOf(offset),
     }
-    return { ...(await this.#decoder.decode(order, endOffset)), from, rowsAsOf }
+    return { ...(await this.#decoder.decode(order, end ?? endOffset)), from, rowsAsOf }
   }
 
   #sourceOf({ shardId, partition }: PartitionLog, { location, snapshot }: DeltaTable): RowSource {
@@ -294,28 +310,38 @@ export class TableReads implements ColdReads {
 }
 
 /** Bytes of the chunks that a reader at this offset will get next, whether they are decoded or under way. */
-function heldBytes({ chunks, loading }: PartitionReads, offset: Offset): number {
+function heldBytes({ chunks, loading }: PartitionReads, offset: Offset, chunksMax: number): number {
   let bytes = 0
-  let next = offset
-  for (let count = 0; count <= CHUNKS_AHEAD; count++) {
-    const chunk = chunks.values().find(({ range }) => range.from <= next && next < range.next)
-    if (chunk === undefined) break
-    bytes += chunk.range.bytes
-    next = chunk.range.next
+  let next: Offset | undefined = offset
+  for (let count = 0; count <= chunksMax && next !== undefined; count++) {
+    const at: Offset = next
+    const range = chunks.values().find(({ range }) => range.from <= at && at < range.next)?.range
+    bytes += (range ?? loading.get(at))?.bytes ?? 0
+    next = range?.next ?? loading.get(at)?.end
   }
-  return bytes + (loading.get(next)?.bytes ?? 0)
+  return bytes
 }
 
-function expectedBytes(
-  { log, share, endOffset }: Reading,
-  table: DeltaTable,
-  { offsetBytes, chunkBytesMax }: PartitionReads,
+function planLoad(
+  { log, share, endOffset, readSet }: Reading,
+  { snapshot }: DeltaTable,
+  { offsetBytes, chunkBytesMax, chunks, loading }: PartitionReads,
   from: Offset,
-): number {
-  const { parts, bytes } = planChunk(table.snapshot, log.partition, from, endOffset, share.chunk, offsetBytes)
+  threads: number,
+): PlannedLoad {
+  const { parts, bytes } = planChunk(snapshot, log.partition, from, endOffset, share.chunk, offsetBytes)
   // A chunk of our files ends with a row group. In those of other programs, it depends on the order of the rows, so only experience tells.
   const isForeign = parts.some(({ files }) => files.some(isLargeAndForeign))
-  return Math.max(1, Math.min(bytes, share.chunk.max, isForeign ? chunkBytesMax || Infinity : rowGroupBytes))
+  // Several partitions keep the threads busy by themselves. Bytes are quick to decode, and their row groups should be fetched only once.
+  const isDivided = threads > 1 && readSet.partitions === 1 && offsetBytes > 0 && parts.length > 0 && !isForeign
+  if (!isDivided || !hasTemplateColumn(snapshot.metadata))
+    return { bytes: Math.max(1, Math.min(bytes, share.chunk.max, isForeign ? chunkBytesMax || Infinity : rowGroupBytes)) }
+  // Besides a chunk for each thread, the reader has one that it reads and one that is ready. Half of `max` allows for a wrong estimate.
+  const count = Math.ceil(bytes / Math.min(share.chunk.max / 2, Math.max(share.chunk.enough, share.bytes / (threads + 2)))) || 1
+  const later = [...chunks.keys(), ...loading.keys()].filter(start => start > from)
+  const span = parts.at(-1)!.endOffset - from
+  const end = later.reduce((least, start) => Math.min(least, start), from + Math.ceil(span / count))
+  return { bytes: Math.max(1, (bytes * (end - from)) / span), end }
 }
 
 /** Copies only the fields of `FilePlace`, leaving out the other fields of a `TableFile`. */

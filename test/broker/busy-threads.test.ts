@@ -8,13 +8,13 @@ import { whenCalm } from '../../storage/tasks/calm.ts'
 import { SimulatedEnv } from '../support/env.ts'
 
 test('threads are busy while the event loop never waits, or large flushes compete', { timeout: 30_000 }, async () => {
-  const workers = { largeEncodes: 1 }
+  const workers = { doEncodesCompete: false }
   const areBusy = watchThreads(realEnv, workers)
   do await realEnv.clock.sleep(50)
   while (areBusy())
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
   assert.equal(areBusy(), true)
-  workers.largeEncodes = 2
+  workers.doEncodesCompete = true
   await realEnv.clock.sleep(50)
   assert.equal(areBusy(), true)
 })

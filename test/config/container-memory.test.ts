@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withContainerDefaults, withQueryDefault } from '../../src/config/container-memory.ts'
+import { withContainerDefaults, withQueryDefault, withThreadDefault } from '../../src/config/container-memory.ts'
 import { loadConfig } from '../../src/config/load.ts'
 
 const MiB = 1024 * 1024
@@ -40,4 +40,18 @@ test('by default, as many queries run at a time as the machine has room for', ()
   )
   assert.equal(queries(8, 4096, { '--sql-memory-bytes': `${2048 * MiB}` }), 1)
   for (const given of [0, 1, 9]) assert.equal(queries(8, 8192, { '--sql-queries-max': `${given}` }), given)
+})
+
+test('by default, the Parquet threads have all cores but one, as far as the memory allows', () => {
+  const threads = (ownCores, mebibytes, flags = {}) =>
+    withThreadDefault(within(mebibytes * MiB, flags), { ownCores, bytes: mebibytes * MiB }).config['table.worker.threads']
+  assert.deepEqual(
+    [0.5, 1, 2, 2.5, 3, 4, 16].map(cores => threads(cores, 8192)),
+    [1, 1, 1, 1, 2, 3, 4],
+  )
+  assert.deepEqual(
+    [512, 1024, 1280, 1536, 2048].map(mebibytes => threads(16, mebibytes)),
+    [1, 1, 2, 3, 4],
+  )
+  for (const given of [1, 9]) assert.equal(threads(8, 8192, { '--table-worker-threads': `${given}` }), given)
 })

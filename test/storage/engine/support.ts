@@ -22,7 +22,7 @@ import type {
 } from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
-import type { CompactionConfig, RetentionConfig, SegmentConfig } from '../../../storage/partition/types.ts'
+import type { CompactionConfig, RetentionConfig, SegmentConfig, ValuesConfig } from '../../../storage/partition/types.ts'
 import { TableReads } from '../../../storage/partition/table-reads.ts'
 import { deltaCommitKey, sharedFilePath } from '../../../storage/paths.ts'
 import { config, batchOf } from '../partition/support.ts'
@@ -79,6 +79,7 @@ export class TestBroker {
       readonly tableRetentionMs?: number
       readonly hasCurrentTable?: true
       readonly isJson?: boolean
+      readonly values?: ValuesConfig
       readonly parquet?: InlineParquet
       readonly isReadOnly?: boolean
       /** The broker takes the store for MinIO. */
@@ -116,6 +117,7 @@ export class TestBroker {
         timestampAfterMaxMs: settings.timestampAfterMaxMs ?? config.timestampAfterMaxMs,
         segment: settings.segment ?? config.segment,
         ...(settings.isJson === true && { values: { columnsMax: 200 } }),
+        ...(settings.values && { values: settings.values }),
         ...(settings.retention && { retention: settings.retention }),
         ...(settings.tableRetentionMs !== undefined && { tableRetentionMs: settings.tableRetentionMs }),
         ...(settings.hasCurrentTable && { hasCurrentTable: true }),

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { encodeCheckpoint, encodePartition } from '../../../storage/recovery/checkpoint-codec.ts'
-import { completeBelow, planFlush, planUpTo } from '../../../storage/flush/flush-plan.ts'
+import { completeBelow, divided, planFlush, planUpTo } from '../../../storage/flush/flush-plan.ts'
 import type { FlushPlan } from '../../../storage/flush/flush-plan.ts'
 import { endOffsetsOf } from '../../../storage/flush/table-position.ts'
 import { StoredPartitionLog } from '../../../storage/partition/log.ts'
@@ -93,6 +93,25 @@ describe('a flush', () => {
   it('takes committed transactions whole, without markers, and nothing of aborted ones', async () => {
     const topic = await new Topic(2).do('w1.0 w1.1 w2.0 p0 c1.0 c1.1 a2.0')
     assert.deepEqual(topic.commit(), { added: ['0:0', '0:2', '1:0'], flushed: [5, 2] })
+  })
+
+  it('is divided among threads into even lists with the same batches, in the same order', async () => {
+    const plain = await new Topic(2).do('p0 p1 p1 p1 p1 p0 p1 p1 p1')
+    const mixed = await new Topic(3).do('w1.0 w2.0 w1.1 p0 w2.2 w1.0 a2.0 a2.2 p2 c1.0 c1.1 p0 w3.1 p1 c3.1 p1 p0')
+    for (const topic of [plain, mixed]) {
+      const { runs } = topic.plan()
+      const batchesOf = list =>
+        list.flatMap(({ log, run }) => Array.from(run.batches, (_, i) => `${log.partition}:${run.batches.baseOffset(i)}`))
+      for (let count = 1; count <= 12; count++) {
+        const lists = divided(runs.toReversed(), count)
+        assert.deepEqual(batchesOf(lists.flat()), batchesOf(runs))
+        assert.equal(lists.length, Math.min(count, batchesOf(runs).length))
+        const sizes = lists.map(list => batchesOf(list).length)
+        assert.ok(Math.max(...sizes) - Math.min(...sizes) <= 1, sizes.join())
+        for (const { run } of lists.flat())
+          assert.ok(run.fromOffset <= run.batches.baseOffset(0) && run.batches.lastOffset(run.batches.length - 1) < run.endOffset)
+      }
+    }
   })
 
   it('leaves out a transaction that ends behind the end, in all partitions, and makes up for it', async () => {

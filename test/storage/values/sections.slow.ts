@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { WriterPropertiesBuilder, readParquet, writeParquet } from 'parquet-wasm'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
+import { GrowingColumns, encodeGrowing } from '../../../storage/flush/growing-columns.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { sectionsOf } from '../../../storage/parquet/format/sections.ts'
@@ -118,4 +119,32 @@ test('a row group that is too large for one request is fetched once', async () =
     assert.deepEqual(await read(reader, { fromOffset: 1 }), { values, done: true })
     assert.ok(fetched < file.length + 1e6, `${fetched} of ${file.length} bytes`)
   }
+})
+
+test('wide messages: lost attempts read only a part of a large file, and its few rows come back from anywhere', async () => {
+  const struct = (id: number) =>
+    Object.fromEntries(Array.from({ length: 60 }, (_, n) => [`f${'x'.repeat(n)}`, n % 2 ? id : `${id}`.padEnd(50, 'y')]))
+  const values = Array.from({ length: 500 }, (_, id) => JSON.stringify({ id, a: struct(id), b: struct(id), c: struct(id), d: struct(id) }))
+  const records = values.map(value => ({ timestamp: 1, key: null, value: Buffer.from(value) }))
+  const [batches, none, lostRows] = [[encodeBatch({ baseOffset: 0, records })], [], [] as number[]]
+  const grown = (change: object) =>
+    encodeGrowing(
+      { config: { format: 'auto', columnsMax: 200 }, columns: new GrowingColumns(() => none, 0), lookups: null },
+      async options => {
+        const file = await parquet.encode({ batches, compression: 'zstd', values: { ...options, ...change } })
+        if (!file.values.isFinal) lostRows.push(file.values.valuesAsBytes)
+        return file
+      },
+    )
+  const file = joinBody((await grown({})).parquet)
+  assert.deepEqual(joinBody((await grown({ lostBytesMax: Infinity })).parquet), file)
+  assert.ok(lostRows[0] < 250 && lostRows.at(-1) === 500, lostRows.join())
+  assert.ok(sectionStarts(file).length > 1)
+  for (const [fromOffset, endOffset] of [
+    [0, 500],
+    [100, 450],
+    [240, 260],
+    [499, 500],
+  ])
+    assert.deepEqual(await read(file, { fromOffset, endOffset }), { values: values.slice(fromOffset, endOffset), done: true })
 })
