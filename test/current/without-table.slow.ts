@@ -216,11 +216,11 @@ for (const [format, configs] of Object.entries({ bytes: {}, json, auto: { 'bayou
   })
 }
 
-test('events from before the format of the topic are warned of', async () => {
+test('events from before the format of the topic have their fields', async () => {
   assert.deepEqual(await offsetsAfter('older', bytesFormat, [record('1', change('c', 1, 1))]), [0])
   await alterTopic(client.raw, { name: 'older' }, 'bayou.value.format', 'json')
   await client.produce('older', 0, [record('2', change('c', 2, 2))])
-  assert.match(await refusalOf('older'), /bayou\.value\.format=auto/)
+  assert.deepEqual([await placesOf('older'), await refusalOf('older')], [['0@0', '0@1'], ''])
 })
 
 test('numbers of eight bytes are no keys with the id of a schema', async () => {
