@@ -209,7 +209,7 @@ class Topic:
         readers = {"SQL": self.settled(), "delta-rs": deltalake.DeltaTable(f"{store}/topics/{self.name}").to_pyarrow_table().to_pylist()}
         assert all(sorted(row["offset"] for row in rows) == list(range(len(self.records))) for rows in readers.values())
         for history in self.histories:
-            wrong = {}
+            wrong, filled = {}, collections.defaultdict(set)
             for reader, row in [(reader, row) for reader, rows in readers.items() for row in rows]:
                 try:
                     record, absent = self.records[row["offset"]], collections.defaultdict(lambda: None)
@@ -218,6 +218,7 @@ class Topic:
                     continue
                 for name, type in members_of(history.versions[-1]):
                     counts["table values"] += 1
+                    filled[name] |= set() if wanted[name] is None else {row["offset"]}
                     if seen(type, got := value_at(row, (*root, name))) != wanted[name]:
                         # Only a record that has lost its last field, or a union that has lost branches, may be in another column.
                         may_move = record.version is not None and (history.has_emptied(name) or history.has_narrowed(name, record.version))
@@ -229,8 +230,12 @@ class Topic:
             for (name, may_move), text in wrong.items():
                 if not may_move:
                     self.differs(history, text)
-                elif any("another version of its schema" in warning or "is not always" in warning for warning in self.select(".".join((*root, name)))[1]):
+                    continue
+                rows, warnings = self.select(f'"offset", {".".join((*root, name))} AS named')
+                if any("another version of its schema" in warning or "is not always" in warning for warning in warnings):
                     counts["in another column with a warning"] += 1
+                elif filled[name] <= {row["offset"] for row in rows if row["named"] is not None}:
+                    counts["in another column, which SQL reads under the field's name"] += 1
                 else:
                     self.differs(history, f"{text}, and SQL does not warn")
 

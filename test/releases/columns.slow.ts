@@ -72,7 +72,7 @@ test('columns through an upgrade from 0.10.0 and a rollback', async t => {
   await t.test('a text changes the type of no column that 0.10.0 has made', async () => {
     const typesIn = async (topic: string) => {
       await send(api, topic, [texts, '{"n":"30"}'])
-      const types = new Map((await rows(`DESCRIBE ${topic}`)).map(([name, type]) => [name, type]))
+      const types = new Map((await api.call('GET /sql/tables/:name', { name: topic })).columns.map(({ name, type }) => [name, type]))
       return ['id', 'n', 'day'].map(name => types.get(name))
     }
     assert.deepEqual(await typesIn('kept_auto'), ['BIGINT', 'BIGINT', 'DATE'])
@@ -85,7 +85,7 @@ test('columns through an upgrade from 0.10.0 and a rollback', async t => {
     const expected = [[7, false, 5, null]]
     assert.deepEqual(await eventually('the backfill', () => rows(`${defaults} trips_auto`).catch(() => null)), expected)
     for (const column of ['seats', 'is_full', 'stops[1].wait'])
-      await assert.rejects(rows(`SELECT ${column} FROM trips_schema`), /reads a declared default \(\S+: 1 row\)/)
+      await assert.rejects(rows(`SELECT ${column} FROM trips_schema`), /reads its declared default, as at partition 0, offset 0/)
     assert.deepEqual(await rows('SELECT sum(number), count(first.wait) FROM trips_schema'), [[2, 0]])
     assert.deepEqual(await rows(`${defaults} trips_schema WHERE "offset" = 1`), expected)
   })

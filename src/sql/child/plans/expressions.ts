@@ -6,7 +6,7 @@ import type { Located, Syntax } from '../syntax.ts'
 export interface BoundNode extends PlanNode, Located {
   readonly children?: readonly BoundNode[]
   readonly aggregate_type?: string
-  readonly function_data?: { readonly try_cast?: boolean }
+  readonly function_data?: { readonly table?: string; readonly try_cast?: boolean } | null
 }
 
 const NUMBER = /^(U?(TINY|SMALL|BIG|HUGE)INT|U?INTEGER|FLOAT|DOUBLE|DECIMAL)$/
