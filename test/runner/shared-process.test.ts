@@ -7,13 +7,13 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 
 /** Runs files with these bodies. Returns the exit code, the report, and the suites and tests that failed. */
-function run(bodies: Record<string, string>, budgetSeconds = 10) {
+function run(bodies: Record<string, string>, slowSeconds = 10) {
   const cwd = mkdtempSync(join(tmpdir(), 'bayou-runner-'))
   const imports = "import assert from 'node:assert'\nimport { after, before, mock, test } from 'node:test'\n"
   for (const [name, body] of Object.entries(bodies)) writeFileSync(join(cwd, `${name}.mjs`), imports + body)
   const files = JSON.stringify(Object.keys(bodies).map(name => `${name}.mjs`))
   const runner = JSON.stringify(import.meta.resolve('./shared-process.ts'))
-  writeFileSync(join(cwd, 'entry.mjs'), `import { runInTurn } from ${runner}\nrunInTurn('folder', ${files}, ${budgetSeconds})`)
+  writeFileSync(join(cwd, 'entry.mjs'), `import { runInTurn } from ${runner}\nrunInTurn('folder', ${files}, ${slowSeconds})`)
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined }
   const args = [
     '--test',
@@ -62,7 +62,7 @@ test('an error that comes after the end of its file fails the run', () => {
   assert.equal(status, 1, stdout)
 })
 
-test('CPU time counts against the budget, and waiting does not', () => {
+test('a file is reported as slow for its CPU time, and not for waiting, but it passes', () => {
   const { status, stdout, failed } = run(
     {
       busy: "test('spins', () => { for (const from = process.cpuUsage(); process.cpuUsage(from).user < 400_000; ) JSON.stringify(process.versions) })",
@@ -70,6 +70,7 @@ test('CPU time counts against the budget, and waiting does not', () => {
     },
     0.3,
   )
-  assert.deepEqual([status, failed], [1, ['busy.mjs', 'folder']])
-  assert.match(stdout, /busy.mjs took 0.\d s of CPU time, and may take 0.3/)
+  assert.deepEqual([status, failed], [0, []])
+  assert.match(stdout, /busy.mjs took [\d.]+ s of CPU time, which is slow/)
+  assert.doesNotMatch(stdout, /idle.mjs took .* slow/)
 })

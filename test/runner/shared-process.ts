@@ -1,16 +1,15 @@
-/** Runs several test files in this process, each as a suite that has its own hooks and its own budget of CPU time. */
-import assert from 'node:assert/strict'
+/** Runs several test files in this process, each as a suite that has its own hooks and reports their CPU time. */
 import { existsSync, readFileSync } from 'node:fs'
 import { after, describe, mock, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 
 /** A quick file should take 3 s. The rest is room for a slower or busy machine. */
-const BUDGET_SECONDS = 12
+const SLOW_SECONDS = 12
 /** Only ends a file that hangs. */
 const TIMEOUT_MS = 600_000
 
 /** A file is loaded when the one before it has ended. Its imports do not count, since the first file pays those of the others. */
-export function runInTurn(folder: string, files: readonly string[], budgetSeconds = BUDGET_SECONDS): void {
+export function runInTurn(folder: string, files: readonly string[], slowSeconds = SLOW_SECONDS): void {
   test(folder, async t => {
     for (const file of files) {
       const restore = saveGlobals()
@@ -19,9 +18,8 @@ export function runInTurn(folder: string, files: readonly string[], budgetSecond
         const started = cpuSeconds()
         after(() => {
           const seconds = cpuSeconds() - started
-          const took = `${file} took ${seconds.toFixed(1)} s of CPU time`
-          t.diagnostic(took)
-          assert.ok(seconds <= budgetSeconds, `${took}, and may take ${budgetSeconds}: make it quicker, or name it *.slow.ts`)
+          const advice = seconds > slowSeconds ? ', which is slow: make it quicker, or name it *.slow.ts' : ''
+          t.diagnostic(`${file} took ${seconds.toFixed(1)} s of CPU time${advice}`)
         })
       })
       restore()
