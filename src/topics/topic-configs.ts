@@ -347,7 +347,8 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     name: FIELD_NAMES,
     type: 'list',
     default: '',
-    check: listOf(recordParts),
+    check: listOf(recordParts.map(part => part.toLowerCase())),
+    isKeyword: true,
     documentation:
       "Names of the record's columns, such as `timestamp`, that fields of values get instead of `value_timestamp`. The record's column becomes `recordTimestamp`. Needs the `auto` format, and rewrites the table once. Removing a name changes nothing.",
   },

@@ -213,7 +213,6 @@ describe('the console of three brokers', needsBrowser, () => {
     await sees(rowsOf(page, 'Result'), 'noon')
     await field(page, 'Statement').fill('SELECT timestamp FROM clicks')
     await button(page, 'Run').click()
-    await button(page, 'Use the timestamp of the messages').click()
     await sees(rowsOf(page, 'Result'), 'noon')
     await page.goto(`${url}/#/topics/clicks`)
     await link(page, 'Query').click()

@@ -101,7 +101,7 @@ async function checkTable(run: Run, held: Held): Promise<Found[]> {
   checkColumns('SQL', topic, answer.rows, () => !isTyped || lacksValues)
   for (const [reader, read] of Object.entries({ 'delta-rs': rows, ...(ofIceberg && { PyIceberg: ofIceberg }) })) {
     checkRecords(reader, topic, read.map(placeOf))
-    checkColumns(reader, topic, read, ({ value }) => value !== null)
+    checkColumns(reader, topic, read, ({ value, valueBytes = value }) => valueBytes !== null)
   }
   return rows.map(placeOf)
 }
