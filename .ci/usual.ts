@@ -22,6 +22,7 @@ export const postponed: readonly string[] = [
   'test/storage/parquet/optimized-files.slow.ts',
   'test/publishing/clients.slow.ts',
   'test/auto/histories.slow.ts',
+  'test/views/histories.slow.ts',
   'test/http/grid.slow.ts',
   'test/schemas/referees.slow.ts',
   'test/sql/published-sets.slow.ts',

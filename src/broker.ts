@@ -12,6 +12,7 @@ import { History } from './http/api/broker/history.ts'
 import type { BoundEndpoint, Broker } from './api/common/services.ts'
 import { configuredAcls } from './metadata/acl-store.ts'
 import { startErasures } from './wiring/start-erasures.ts'
+import { ScheduledViews } from './wiring/scheduled-views.ts'
 import { startStoreMonitor } from './wiring/start-store-monitor.ts'
 import { discoverTables } from './topics/table-discovery.ts'
 import { ownFiles } from './declarations/own-files.ts'
@@ -225,6 +226,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
       void server.stop(0)
     })
   })
+  const views = new ScheduledViews(broker, admin, background)
   admin.started = {
     ...lags,
     storeMonitor: checks.monitor,
@@ -237,6 +239,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     history: new History(metrics.registry, env.clock, stopping),
     derivedProblems: () => derived.problems(),
     derivedNotes: () => derived.notes(),
+    viewRefreshed: name => views.refreshed(name),
     declarationsDigest: () => files.declarations.current.digest,
     literals: () => literalsOf(broker, files),
     scheduledBackups,
@@ -252,10 +255,11 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     checkAddresses({ journal, peers: broker.peers, clock: env.clock, incarnation: engine.incarnation, warn, signal: stopping })
     watchDisagreements(journal, log, stopping)
     engine.duties.add(parcelSweeps(broker), background)
-    startErasures(broker, new DerivedErasures(admin.started), lanes, background)
+    startErasures(broker, new DerivedErasures(admin.started), views, lanes, background)
     engine.duties.add(broker.deletedTopics.purges, background)
     currentTables.start()
     derived.start()
+    views.start()
     broker.links.start()
     publishing?.startPublisher(broker, reader, stopping)
     if (scheduledBackups !== null) engine.duties.add(scheduledBackups, background)

@@ -225,6 +225,18 @@ export function notesKey(location: string, number: number): string {
   return `${notesPrefix(location)}${digits20(number)}.parquet`
 }
 
+/** Folder of the tables of views. */
+export const viewsFolder = 'views'
+
+export function viewLocation(name: string): string {
+  return `${viewsFolder}/${name}`
+}
+
+/** The error or the warnings of a view's last refresh. They may quote its sources, so they are not in the folder that its readers can open. */
+export function viewMessagesKey(name: string): string {
+  return `meta/views/${name}`
+}
+
 /** The folders in the root of a store whose entries only Bayou and its operator create. */
 export const ownFolders: ReadonlySet<string> = new Set([
   topicsFolder,

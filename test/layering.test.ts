@@ -61,7 +61,7 @@ const srcStages: readonly (readonly string[])[] = [
   ['produce'],
   ['api'],
   ['front', 'doctor', 'backup', 'sql'],
-  ['calls'],
+  ['calls', 'views'],
   ['http/api'],
   ['http/registry', 'http/catalog'],
   ['publishing', 'current'],

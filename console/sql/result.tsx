@@ -5,7 +5,7 @@ import type { ReactNode } from 'react'
 import { csvOf } from '../../src/http/api/contract/sql-text.ts'
 import type { SqlResult } from '../../src/http/api/contract/sql.ts'
 import { download } from '../lib/bytes.ts'
-import { bytes, duration, plural } from '../lib/format.ts'
+import { ago, bytes, duration, plural } from '../lib/format.ts'
 import { setParams } from '../lib/router.ts'
 import { warningText } from '../lib/wording.ts'
 import { Card } from '../ui/layout.tsx'
@@ -37,10 +37,10 @@ export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: b
   const note = (
     <>
       Took {duration(elapsedMs)}
-      {tables.map(({ name, version, files, bytes: size }) => (
-        <Fragment key={name}>
+      {tables.map(table => (
+        <Fragment key={table.name}>
           {' · '}
-          <bdi>{name}</bdi> {version === null ? 'has no table yet' : `at version ${version} (${plural(files, 'file')}, ${bytes(size)})`}
+          <bdi>{table.name}</bdi> {readText(table)}
         </Fragment>
       ))}
     </>
@@ -68,4 +68,10 @@ export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: b
 function jsonOf({ columns, rows }: SqlResult): string {
   const names = uniqueNames(columns)
   return `[\n${rows.map(row => JSON.stringify(Object.fromEntries(names.map((name, at) => [name, row[at]])))).join(',\n')}\n]\n`
+}
+
+function readText({ name, version, files, bytes: size, refreshedAt }: SqlResult['tables'][number]): string {
+  if (refreshedAt !== undefined) return `as of ${ago(refreshedAt)}`
+  if (version === null) return name.startsWith('views.') ? 'computed just now' : 'has no table yet'
+  return `at version ${version} (${plural(files, 'file')}, ${bytes(size)})`
 }

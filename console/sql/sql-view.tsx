@@ -20,6 +20,7 @@ import { RecentQueries, useRecent } from './recent.tsx'
 import { Refusal } from './refusal.tsx'
 import { Result } from './result.tsx'
 import { SaveAsTopic } from './save-as-topic.tsx'
+import { SaveAsView } from './save-as-view.tsx'
 
 const ages = [
   ['', 'All records', 0],
@@ -122,6 +123,9 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
             />
             <DialogButton label="Save as topic" icon={Save}>
               <SaveAsTopic statement={sql} range={ageMs === 0 ? null : range} />
+            </DialogButton>
+            <DialogButton label="Save as view" icon={Save}>
+              <SaveAsView statement={sql} range={ageMs === 0 ? null : range} />
             </DialogButton>
             {query.isPending && (
               <button type="button" className="button" onClick={() => (cancel(), area.current?.focus())}>

@@ -2,6 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Argument, Command } from 'commander'
+import { durationOf } from '../config/durations.ts'
 
 /** Lets an argument begin with a SQL comment (`--`), which would otherwise be parsed as an option. */
 export function acceptSqlComments(command: Command): void {
@@ -81,8 +82,6 @@ function pairOf(text: string): Pair {
 
 export type Position = 'earliest' | 'latest' | { offset: number } | { shift: number } | { time: number }
 
-const unitMs = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
-
 /** `earliest`, `latest`, an offset, `+5` or `-5`, or a time as `timeOf` reads it. */
 export function position(text: string): Position {
   if (/^(earliest|start|beginning)$/i.test(text)) return 'earliest'
@@ -93,12 +92,6 @@ export function position(text: string): Position {
   throw new InvalidArgumentError(
     'Expected earliest, latest, an offset, a relative offset (-10), a duration (15m, 2h, 7d), a timestamp with a time zone (2026-12-01T00:00:00Z) or a Unix time (@1796083200).',
   )
-}
-
-/** Returns the milliseconds of a duration such as `15m`, and null for any other text. */
-export function durationOf(text: string): number | null {
-  const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? []
-  return unit === undefined ? null : Number(count) * unitMs[unit as keyof typeof unitMs]
 }
 
 /**

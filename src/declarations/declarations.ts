@@ -28,6 +28,14 @@ export interface DerivedDeclaration extends TopicDeclaration {
   readonly owner?: string | undefined
 }
 
+export interface ViewDeclaration {
+  readonly name: string
+  readonly sql: string
+  /** Without it, the view has no table. */
+  readonly everyMs?: number | undefined
+  readonly owner?: string | undefined
+}
+
 /** An entry with the line at which it begins. */
 export type Located<Entry> = Entry & { readonly line: number }
 
@@ -35,6 +43,7 @@ export interface Declarations {
   readonly topics: readonly Located<TopicDeclaration>[]
   readonly schemas: readonly Located<SchemaDeclaration>[]
   readonly derived: readonly Located<DerivedDeclaration>[]
+  readonly views: readonly Located<ViewDeclaration>[]
   readonly quotas: readonly Located<QuotaAlteration>[]
   readonly acls: readonly Located<Acl>[]
   /** Set if the file has a list under `acls`, even an empty one. */
@@ -56,7 +65,7 @@ export interface ParseJob {
   readonly config: Config
 }
 
-export const noDeclarations: Declarations = { topics: [], schemas: [], derived: [], quotas: [], acls: [] }
+export const noDeclarations: Declarations = { topics: [], schemas: [], derived: [], views: [], quotas: [], acls: [] }
 export const FILE_BYTES_MAX = 2 * 1024 * 1024
 
 const HEAP_MIB_MAX = 384

@@ -5,9 +5,12 @@ import { collisionKey } from '../../storage/journal/state.ts'
 import { levels } from '../../storage/schemas/entries.ts'
 import { schemaLimits } from '../../storage/schemas/refusal.ts'
 import { schemaTypes } from '../../storage/schemas/schema-lookup.ts'
+import { durationOf } from '../config/durations.ts'
 import type { Config } from '../config/settings.ts'
 import { derivedRoutes } from '../http/api/contract/derived.ts'
 import { kafkaString } from '../http/api/contract/route.ts'
+import { sqlText } from '../http/api/contract/sql.ts'
+import { everyMs, viewName } from '../http/api/contract/views.ts'
 import { quotaProblem } from '../metadata/quota-store.ts'
 import type { QuotaAlteration } from '../metadata/quota-store.ts'
 import { defaultName, entityText } from '../quotas/quota-entity.ts'
@@ -28,6 +31,7 @@ const sections = z.strictObject({
   topics: list(DECLARATIONS_MAX),
   schemas: list(ENTRIES_MAX),
   derived: list(ENTRIES_MAX),
+  views: list(ENTRIES_MAX),
   quotas: list(ENTRIES_MAX),
   acls: list(ACLS_MAX),
 })
@@ -62,6 +66,16 @@ const derivedEntry = topicEntry.extend({
     .transform(name => name.replace(/^User:/, ''))
     .pipe(kafkaString.min(1))
     .optional(),
+})
+const viewEntry = z.strictObject({
+  name: viewName,
+  sql: z.string().trim().pipe(sqlText),
+  every: z
+    .string()
+    .transform(durationOf)
+    .pipe(z.number({ error: 'must be a duration such as 5s, 1m, 1h or 1d' }).pipe(everyMs))
+    .optional(),
+  owner: derivedEntry.shape.owner,
 })
 const schemaEntry = z.strictObject({
   subject,
@@ -144,6 +158,10 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
       }),
       derived: read('derived', derivedEntry, ({ sql, from, onError, asEvents, skipFiltered, owner, ...topic }, path) => {
         return { ...topicOf(topic, path), sql, from, onError, asEvents, skipFiltered, owner }
+      }),
+      views: read('views', viewEntry, ({ every, ...view }, path) => {
+        claim(`view ${view.name}`, view.name, path)
+        return { ...view, everyMs: every }
       }),
       quotas: read('quotas', quotaEntry, (written, path) => {
         const quota = quotaOf(written, path)

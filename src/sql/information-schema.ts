@@ -1,4 +1,4 @@
-/** `information_schema.tables` and `information_schema.columns`, with the topics that the user may describe. */
+/** `information_schema.tables` and `information_schema.columns`, with the topics that the user may describe. The first has views too. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DeltaError } from '../../storage/delta/errors.ts'
@@ -15,16 +15,18 @@ import { typedField } from './sql-types.ts'
 
 export interface Catalog {
   describable(): readonly TopicRecord[]
+  /** The names of the views of users. */
+  describableViews(): readonly string[]
   /** As of the last flush. Rejects with DeltaError if the table cannot be read. */
   columnsOf(topic: TopicRecord): Promise<readonly DeltaField[]>
 }
 
-export const SHOW_TABLES = 'SELECT table_name AS name FROM information_schema.tables ORDER BY name'
+export const SHOW_TABLES = `SELECT if(table_schema = 'views', 'views.', '') || table_name AS name FROM information_schema.tables ORDER BY name`
 
 /** The columns of a topic come from the log of its table. */
 const DESCRIBED_MAX = 2000
 const DESCRIBED_AT_ONCE = 16
-const PLACE = "'bayou' AS table_catalog, 'topics' AS table_schema, table_name"
+const PLACE = "'bayou' AS table_catalog, if(is_view, 'views', 'topics') AS table_schema, table_name"
 
 export function isSchemaView(path: readonly string[]): boolean {
   return path.length === 2 && /^information_schema\.(tables|columns)$/i.test(path.join('.'))
@@ -35,12 +37,17 @@ export async function defineSchemaView(job: Job, path: readonly string[], catalo
   const name = `bayou ${path.at(-1)!.toLowerCase()}`
   const topics = catalog.describable().toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const isOfTables = name.endsWith('tables')
-  const rows = isOfTables ? topics.map(topic => JSON.stringify({ table_name: topic.name })) : await columnRowsOf(job, topics, catalog)
+  const views = catalog
+    .describableViews()
+    .toSorted()
+    .map(view => ({ table_name: view, is_view: true }))
+  const tables = [...topics.map(topic => ({ table_name: topic.name })), ...views]
+  const rows = isOfTables ? tables.map(table => JSON.stringify(table)) : await columnRowsOf(job, topics, catalog)
   await writeFile(join(job.folder, name), rows.join('\n'))
   const items = isOfTables
-    ? "'BASE TABLE' AS table_type"
+    ? "if(is_view, 'VIEW', 'BASE TABLE') AS table_type"
     : "column_name, ordinal_position, NULL::VARCHAR AS column_default, 'YES' AS is_nullable, data_type"
-  const types = "{table_name: 'VARCHAR', column_name: 'VARCHAR', ordinal_position: 'INTEGER', data_type: 'VARCHAR'}"
+  const types = "{table_name: 'VARCHAR', is_view: 'BOOLEAN', column_name: 'VARCHAR', ordinal_position: 'INTEGER', data_type: 'VARCHAR'}"
   const file = `read_json(${literal(name)}, format = 'newline_delimited', columns = ${types})`
   await job.execute(`CREATE OR REPLACE TABLE ${identifier(name)} AS SELECT ${PLACE}, ${items} FROM ${file}`)
   return identifier(name)

@@ -137,7 +137,7 @@ export class Job {
   }
 
   /** Asks about a statement, without reading any table. */
-  ask<Name extends 'withParameters' | 'mentions' | 'plan' | 'uses'>(
+  ask<Name extends 'withParameters' | 'isVolatile' | 'mentions' | 'plan' | 'uses'>(
     name: Name,
     input: Parameters<Calls[Name]>[0],
   ): Promise<ReturnType<Calls[Name]>> {

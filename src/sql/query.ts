@@ -1,4 +1,5 @@
 /** The job of a user's query: finds its topics, mounts their tables, defines the names of the statement as views, and runs it. */
+import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { StepLimits } from '../../storage/current/backlog.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
@@ -8,8 +9,8 @@ import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
 import { eachInSteps, runInSlices, sortInSteps } from '../../storage/tasks/time-slices.ts'
 import type { Steps } from '../../storage/tasks/time-slices.ts'
 import type { TopicId } from '../../storage/types.ts'
-import { resultPath } from './calls.ts'
-import type { Column, Inspection, StatementParameters, TableReference, WrittenNames } from './calls.ts'
+import { resultPath, tablePath } from './calls.ts'
+import type { Column, Inspection, StatementParameters, TableReference, WrittenNames, WrittenTable } from './calls.ts'
 import { SqlError } from './errors.ts'
 import type { Suggestion } from './errors.ts'
 import { hasTypedRows, topicViewOf } from './fields/topic-view.ts'
@@ -24,7 +25,7 @@ import type { ResultFile } from './result-files.ts'
 import { identifier } from './sql-text.ts'
 import type { Table } from './tables.ts'
 import type { View } from './view.ts'
-import { viewOf } from './views.ts'
+import { definedViewIn, viewOf } from './views.ts'
 import { recordEdits } from './fields/record-columns.ts'
 import { edited } from './edits.ts'
 
@@ -38,6 +39,10 @@ export interface Query {
   readonly allowIncomplete?: boolean
   /** Takes the rows of a result that is too large for `Answer.rows`. Without it, such a result is cut. */
   readonly file?: ResultFile | undefined
+  /** Makes the result the data files of a table, of about `fileBytes` each, in this folder. It must be in `sql.scratch.dir`. */
+  readonly into?: { readonly folder: string; readonly fileBytes: number }
+  /** The results of the views of users that the statement names, by their names. */
+  readonly definedViews?: ReadonlyMap<string, Table>
   /** For the broker's own statements: views that add to or replace the usual ones, by the first part of a table name. */
   readonly schemas?: ReadonlyMap<string, View>
   /** For the broker's own statements: the names in the part that a user has written. No other name is ambiguous. */
@@ -62,7 +67,9 @@ export interface Answer {
   /** Each item is the JSON of some rows, with commas between them, as `Job.selectJson` returns it. There may be none if it has lacks. */
   readonly rows: string[]
   readonly truncated: boolean
-  readonly tables: { name: string; version: number | null; files: number; bytes: number }[]
+  /** Set with `Query.into`, unless the answer has lacks. */
+  readonly written?: WrittenTable | undefined
+  readonly tables: { name: string; version: number | null; files: number; bytes: number; refreshedAt?: number }[]
   /** Advice, and remarks that do not make the result wrong. */
   readonly warnings: string[]
   /** What the result is known to lack, each with its remedy. */
@@ -110,7 +117,7 @@ export async function runQuery(job: Job, given: Query, topics: Topics): Promise<
   const inspection = await job.inspect(query.sql)
   if (inspection.showsTables) return await runQuery(job, { ...query, sql: SHOW_TABLES, parameters: undefined }, topics)
   const names = await namesOf(
-    inspection.references.filter(({ path }) => !isSchemaView(path)),
+    inspection.references.filter(({ path }) => !isSchemaView(path) && definedTableOf(path, query) === undefined),
     query,
     topics,
   )
@@ -127,7 +134,7 @@ export async function runQuery(job: Job, given: Query, topics: Topics): Promise<
 }
 
 async function answer(job: Job, query: Query, { inspection, names, sources, topics }: Opened): Promise<Answer> {
-  const { sql, sinceMs, limit, file, asObjects } = query
+  const { sql, sinceMs, limit, file, asObjects, into } = query
   for (const source of sources.values()) source.rows = await job.mount(source.table, { isTyped: true, hasMessages: hasTypedRows(source) })
   const lacks: string[] = []
   const passing: string[] = []
@@ -141,8 +148,7 @@ async function answer(job: Job, query: Query, { inspection, names, sources, topi
     const maintained = (await view.maintained?.({ ...ofMaintained, limits: topics.stepLimits, layouts: topics.layouts })) ?? null
     const rows = view.narrow?.(mounted, table) ?? mounted
     const isCut = sinceMs !== null && view.takesSince(topic)
-    if (sinceMs !== null && !isCut)
-      lacks.push(`"since" does not apply to ${name.path.join('.')}: all its rows count. Leave it out, and filter with WHERE.`)
+    if (sinceMs !== null && !isCut) lacks.push(sinceLack(name.path.join('.')))
     const records = isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows
     const path = keepsName(name, names) ? name.path : [`bayou view ${index}`]
     for (let parts = 1; parts < path.length; parts++) await job.execute(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
@@ -156,13 +162,22 @@ async function answer(job: Job, query: Query, { inspection, names, sources, topi
     const to = await defineSchemaView(job, references[0]!.path, topics)
     renames.push(...references.map(reference => ({ reference, to })))
   }
+  const defined = Map.groupBy(inspection.references, ({ path }) => definedTableOf(path, query))
+  defined.delete(undefined)
+  for (const [table, references] of defined) {
+    const name = `views.${definedViewIn(references[0]!.path)}`
+    const [to, mounted] = [identifier(`bayou ${name}`), await job.mount(table!, { isTyped: true })]
+    await job.execute(`CREATE OR REPLACE VIEW ${to} AS SELECT ${table!.fields.map(field => identifier(field.name)).join()} FROM ${mounted}`)
+    renames.push(...references.map(reference => ({ reference, to })))
+    if (sinceMs !== null) lacks.push(sinceLack(name))
+  }
 
   const renamed = withRenames(sql, renames)
   const aliased = views.filter((_, at) => query.written !== undefined || names[at]!.references.some(({ isRecord }) => isRecord))
   const edits = await recordEdits(job, renamed, inspection, views, aliased)
   const run = edited(renamed, edits).sql
   const referencesOf = renames.length + edits.length > 0 ? null : (view: TopicView) => names[views.indexOf(view)]!.references
-  const form = { maySpill: file !== undefined, asObjects }
+  const form = { maySpill: file !== undefined, asObjects, fileBytes: into?.fileBytes }
   const question = {
     ...query,
     sql: run,
@@ -173,26 +188,40 @@ async function answer(job: Job, query: Query, { inspection, names, sources, topi
     referencesOf,
   }
   const checked = await wholeAnswerTo(job, question, topics)
-  const { columns = [], rows = [], rowCount = 0, cutAt = null, isInFile } = checked.result ?? {}
+  const { columns = [], rows = [], rowCount = 0, cutAt = null, isInFile, table: written } = checked.result ?? {}
   const warnings = [...checked.warnings]
   lacks.push(...checked.lacks)
   await file?.take(isInFile === true ? join(job.folder, resultPath) : null)
+  if (into !== undefined && written !== undefined) {
+    await rm(into.folder, { recursive: true, force: true })
+    await rename(join(job.folder, tablePath), into.folder)
+  }
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
   const tables = Array.from(sources.values(), ({ topic, table, current }) => ({
     name: topic.name,
     version: table.version,
     ...job.readOf(table, current),
   }))
+  for (const [name, table] of query.definedViews ?? []) tables.push({ name: `views.${name}`, version: table.version, ...job.readOf(table) })
   return {
     columns,
     rows,
     truncated: cutAt !== null,
+    written,
     tables,
     warnings,
     lacks: [...passing, ...lacks],
     suggestions: checked.suggestions,
     mayPass: checked.mayPass || passing.length > 0,
   }
+}
+
+function definedTableOf(path: readonly string[], { definedViews }: Query): Table | undefined {
+  return definedViews?.get(definedViewIn(path) ?? '')
+}
+
+function sinceLack(name: string): string {
+  return `"since" does not apply to ${name}: all its rows count. Leave it out, and filter with WHERE.`
 }
 
 async function namesOf(references: readonly TableReference[], { schemas }: Query, topics: Topics): Promise<Name[]> {

@@ -17,6 +17,11 @@ const schemas: ReadonlyMap<string, View> = new Map([
   ['current', current],
 ])
 
+/** Returns NAME for `views.NAME`, which may be a view that a user has defined, and null for any other name. */
+export function definedViewIn(path: readonly string[]): string | null {
+  return path.length === 2 && path[0]!.toLowerCase() === 'views' ? path[1]!.toLowerCase() : null
+}
+
 /** A name without one of the schemas is that of a topic, even if it has dots. */
 export function viewOf(path: readonly string[], more?: ReadonlyMap<string, View>): { readonly view: View; readonly topic: string } {
   const view = path.length > 1 ? (more?.get(path[0]!) ?? schemas.get(path[0]!.toLowerCase())) : undefined

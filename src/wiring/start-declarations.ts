@@ -84,8 +84,8 @@ class Applying implements Duty {
     const { env, leaders } = this.#broker
     return async () => {
       const copy = this.#own.current
-      const { topics, schemas, derived, quotas } = copy.declarations
-      if ([topics, schemas, derived, quotas].every(entries => entries.length === 0)) return { restMs: Infinity }
+      const { topics, schemas, derived, views, quotas } = copy.declarations
+      if ([topics, schemas, derived, views, quotas].every(entries => entries.length === 0)) return { restMs: Infinity }
       if (this.#work?.term !== term || this.#work.copy !== copy) {
         await loadInSlices(env.clock, import.meta.url, '../http/api/declarations/reconciler.ts')
         const loaded = await import('../http/api/declarations/reconciler.ts')

@@ -11,10 +11,17 @@ import type { Duty } from '../../storage/tasks/duties.ts'
 import type { Scope } from '../../storage/tasks/scope.ts'
 import type { Broker } from '../api/common/services.ts'
 import type { DerivedErasures } from '../derive/erasures.ts'
+import type { ScheduledViews } from './scheduled-views.ts'
 
 const SWEEP_MS = 3_600_000
 
-export function startErasures(broker: Broker, derived: DerivedErasures, lanes: Pick<LaneStores, 'opened'>, scope: Scope): void {
+export function startErasures(
+  broker: Broker,
+  derived: DerivedErasures,
+  views: ScheduledViews,
+  lanes: Pick<LaneStores, 'opened'>,
+  scope: Scope,
+): void {
   const { config, engine, env, journal, log } = broker
   driveErasures(
     {
@@ -32,7 +39,10 @@ export function startErasures(broker: Broker, derived: DerivedErasures, lanes: P
           await deleteStraysOfRetired(store, one => one <= version && !incarnations.has(one))
       },
       copiesElsewhere: (order, endedMs) => copiesElsewhere(broker, order, endedMs),
-      follow: (erasure, signal) => derived.follow(erasure, signal),
+      async follow(erasure, signal) {
+        const followed = await derived.follow(erasure, signal)
+        return (await views.erase(erasure.id, signal)) ? followed : null
+      },
       findOrigins: (order, signal) => derived.findOrigins(order, signal),
       ended: ({ topic, id, records, requestedBy: principal }) => log.info({ topic, id, principal, records }, 'erasure ended'),
       heldUp: ({ id, step }, err) => log.warn({ id, step, err }, 'an erasure is held up and will be tried again'),

@@ -19,6 +19,7 @@ import {
   parcelPrefix,
   quarantinePrefix,
   topicsFolder,
+  viewsFolder,
 } from '../paths.ts'
 import type { TopicId } from '../types.ts'
 import { listBackupNotes } from './notes.ts'
@@ -39,7 +40,8 @@ export async function unreachedCopies(
   const record = storedTopic(state, topicId)
   // The location of a purged topic is no longer known.
   const tables = record === undefined ? [topicsFolder, currentFolder] : [record.location, currentLocation(record.location) ?? []].flat()
-  const folders = [...tables.map(location => `${location}/`), parcelPrefix, quarantinePrefix]
+  const ofViews = state.views.size === 0 ? [] : [viewsFolder]
+  const folders = [...[...tables, ...ofViews].map(location => `${location}/`), parcelPrefix, quarantinePrefix]
   const inBuckets = lastByteOf((await store.deletionRules?.([lanesPrefix, ...folders])) ?? [], folders, nowMs)
   const softDeleted = [...state.softDeletedTopics.values()].filter(({ name, id }) => name === topic && id !== topicId)
   const link = state.links.get(record?.mirror?.link ?? '')

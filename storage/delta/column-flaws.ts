@@ -9,7 +9,7 @@ import { parsedLack } from '../values/lack-marks.ts'
 import { hasValueColumns } from '../values/value-fields.ts'
 import type { Metadata } from './actions.ts'
 import { namesOf } from './flaws.ts'
-import { currentProperty } from './schema.ts'
+import { currentProperty, viewProperty } from './schema.ts'
 import type { SnapshotView } from './snapshot.ts'
 import { distinctFlaws, flawOfLack, keyOfFlaw, reasonOf, statedLacks, textsOf, untypedCode, withStatedFlaws } from './stated-flaws.ts'
 import type { ColumnFlaw } from './stated-flaws.ts'
@@ -31,6 +31,7 @@ interface FlawedTable {
 /** The present flaws of a table. Messages without fields count only if others have columns. */
 export function columnFlawsIn(table: FlawedTable): ColumnFlaw[] {
   const { metadata, files } = table
+  if (viewProperty in metadata.configuration) return []
   if (currentProperty in metadata.configuration) return statedLacks(metadata)
   const flaws = statableFlawsOf(metadata, table)
   return hasColumns(metadata) && files.some(hasMalformed) ? [...flaws, flawOfLack({ reason: 'malformed' })!] : flaws

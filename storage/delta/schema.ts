@@ -22,6 +22,9 @@ export const topicIdProperty = 'bayou.topic.id'
 /** Table property of a current-state table, which has other columns than a topic (`current/table-format.ts`). */
 export const currentProperty = 'bayou.current'
 
+/** Table property of a view's table, which has the columns of its query (`src/views/outcome.ts`). */
+export const viewProperty = 'bayou.view'
+
 export type DeltaType =
   | string
   | { readonly type: 'array'; readonly elementType: DeltaType; readonly containsNull: boolean }
@@ -163,7 +166,7 @@ export function suspension(protocol: Protocol, metadata: Metadata): string | nul
     protocolBlocker(protocol) ??
     mappingBlocker(metadata.configuration) ??
     propertyBlocker(metadata.configuration) ??
-    (currentProperty in metadata.configuration ? null : schemaBlocker(metadata))
+    (currentProperty in metadata.configuration || viewProperty in metadata.configuration ? null : schemaBlocker(metadata))
   )
 }
 

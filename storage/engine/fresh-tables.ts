@@ -104,16 +104,20 @@ export class FreshTables {
    */
   openCurrent(topic: TopicRecord, isStaleOk = false): FreshTable | null {
     const location = isStaleOk ? currentLocation(topic.location) : currentTableOf(topic)
-    if (location === null) return null
+    return location === null ? null : this.openRebuilt(location)
+  }
+
+  /** A table that is built again if its folder is deleted: a current-state table, or that of a view. */
+  openRebuilt(location: string): FreshTable {
     const { store, engine } = this.#parts
     return tableAt({ store, location }, false, async () => {
       if (!(await isSameLog(store, this.#follow(location)))) this.#forget(location)
       const table = this.#follow(location)
-      const state = await this.#read(topic, location, null).catch(async (error: unknown) => {
+      const state = await this.#read(null, location, null).catch(async (error: unknown) => {
         if (!(error instanceof DeltaError && error.kind === 'truncated')) throw error
         if ((await strayCommit(store, engine.env.clock, location, error)) !== null) throw missing(location)
         // The maintainer may just have deleted a stray commit.
-        return await this.#read(topic, location, null)
+        return await this.#read(null, location, null)
       })
       if (table.isLoaded) await noteLog(store, table)
       return state
@@ -177,8 +181,8 @@ export class FreshTables {
     throw new StoreError('timeout', `the table of ${name} lacks acknowledged records (${reason})`)
   }
 
-  async #read(topic: TopicRecord, location: string, place: TablePlace | null): Promise<TableState> {
-    const table = this.#loadedTables(topic).find(led => led.location === location) ?? this.#follow(location)
+  async #read(topic: TopicRecord | null, location: string, place: TablePlace | null): Promise<TableState> {
+    const table = (topic && this.#loadedTables(topic).find(led => led.location === location)) ?? this.#follow(location)
     const askedMs = this.#parts.engine.env.clock.monotonic()
     await table.poll()
     const { version, metadata } = table.snapshot

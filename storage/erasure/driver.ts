@@ -36,7 +36,7 @@ export interface ErasureDriverParts {
   readonly removeUnfinished: (beforeMs: number) => Promise<void>
   /** What the receipt says about copies that the erasure cannot delete. Throws StoreError. */
   readonly copiesElsewhere: (order: ErasureOrder, endedMs: number) => Promise<Pick<ErasureReceipt, 'notReached' | 'lastByte'>>
-  /** Propagates an erasure whose records are no longer served to derived topics. Returns null until their rows are erased too. */
+  /** Propagates an erasure whose records are no longer served to derived topics and views. Returns null until their rows are erased too. */
   readonly follow?: (erasure: ErasureName, signal: AbortSignal) => Promise<Followed | null>
   /**
    * For a restored derived topic: finds its rows that came from erased source records (the order's `origins`), and stores the result. The

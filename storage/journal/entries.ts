@@ -15,6 +15,8 @@ import { decodeLinkChange, decodeMirror } from './links.ts'
 import type { LinkChange, Mirror } from './links.ts'
 import { derivedFieldsIn } from './derivations.ts'
 import type { DerivationChange, DerivedFields } from './derivations.ts'
+import { decodeViewChange } from './views.ts'
+import type { ViewChange } from './views.ts'
 
 /** Version of the format. A reader refuses newer entries, because it cannot apply them. */
 export const journalFormat = 1
@@ -34,6 +36,7 @@ export type JournalChange =
   | DerivationChange
   | ErasureChange
   | LinkChange
+  | ViewChange
   /** If `leader` is absent or does not serve, the leader of the internal topics leads the new one. */
   | {
       readonly type: 'topic-created'
@@ -202,7 +205,11 @@ function changeOf(fields: JsonFields, where: string): JournalChange {
     case 'producer-ids-allocated':
       return { type, from: fields.count('from'), to: fields.count('to'), incarnation: fields.count('incarnation') }
     default: {
-      const change = decodeClusterChange(type, fields) ?? decodeErasureChange(type, fields) ?? decodeLinkChange(type, fields)
+      const change =
+        decodeClusterChange(type, fields) ??
+        decodeErasureChange(type, fields) ??
+        decodeLinkChange(type, fields) ??
+        decodeViewChange(type, fields)
       if (change !== null) return change
       throw new NewerFormatError(`${where} has a change of the unknown type ${JSON.stringify(type)}`)
     }

@@ -26,6 +26,8 @@ import type { LinkRecord } from './links.ts'
 import { isRemembered, locationKey } from './locations.ts'
 import { levelOfShards, shardIdsOf, shardsProblem, topicOfShard, variantIn, withConfigs } from './shards.ts'
 import { derivedLevel, withDerivation } from './derivations.ts'
+import { decodeView, viewsLevel } from './views.ts'
+import type { ViewRecord } from './views.ts'
 
 export type { ResourceRecord }
 export { lengthOf }
@@ -70,6 +72,8 @@ export interface JournalState extends ClusterState, StoredTopics {
   readonly erasures: ReadonlyMap<Uuid, RunningErasure>
   /** Links to other clusters, by name. */
   readonly links: ReadonlyMap<string, LinkRecord>
+  /** By name. */
+  readonly views: ReadonlyMap<string, ViewRecord>
   /** First producer id that was not allocated yet. */
   readonly nextProducerId: number
 }
@@ -96,6 +100,7 @@ export const emptyJournalState: JournalState = {
   resources: new Map(),
   erasures: new Map(),
   links: new Map(),
+  views: new Map(),
   nextProducerId: 0,
 }
 
@@ -290,6 +295,12 @@ export class JournalFold {
         this.#map('topics').set(change.id, withDerivation(topic, change.derivation))
         return true
       }
+      case 'view-set':
+        if (state.level < viewsLevel) return false
+        this.#map('views').set(change.view.name, change.view)
+        return true
+      case 'view-deleted':
+        return state.views.has(change.name) && this.#map('views').delete(change.name)
       case 'producer-ids-allocated':
         if (change.from < state.nextProducerId || change.to <= change.from) return false
         this.#state = { ...state, nextProducerId: change.to }
@@ -403,6 +414,7 @@ type MapName =
   | 'assignments'
   | 'resources'
   | 'links'
+  | 'views'
   | 'holdings'
   | 'erasures'
 
@@ -425,6 +437,7 @@ export function encodeSnapshot(state: JournalState): Uint8Array {
     resources: [...state.resources.values()],
     ...(state.erasures.size > 0 && { erasures: [...state.erasures.values()] }),
     ...(state.links.size > 0 && { links: [...state.links.values()] }),
+    ...(state.views.size > 0 && { views: [...state.views.values()] }),
     nextProducerId: state.nextProducerId,
   }
   return encodeChecked(snapshot)
@@ -463,6 +476,7 @@ export function decodeSnapshot(bytes: Uint8Array): JournalState {
     resources: new Map(resources.map(item => [resourceKey(item.resource, item.name), item])),
     erasures: new Map((fields.has('erasures') ? fields.list('erasures', decodeErasure) : []).map(erasure => [erasure.id, erasure])),
     links: new Map(fields.has('links') ? fields.list('links', decodeLink).map(link => [link.name, link]) : []),
+    views: new Map(fields.has('views') ? fields.list('views', decodeView).map(view => [view.name, view]) : []),
     nextProducerId: fields.count('nextProducerId'),
   }
 }

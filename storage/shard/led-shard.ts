@@ -387,10 +387,15 @@ export class LedShard implements OwningShard, RetainedShard {
       return 'version' in flushed && runsBackfills(this) && this.#mayRewrite ? { ...flushed, isRetyped: true } : flushed
     }
     const retypeForRead = (): Promise<TablePlace> => this.#backfillForRead()
+    const positionsInMemory = async (): Promise<number[]> => [
+      this.table.isLoaded ? this.table.snapshot.version : -1,
+      this.logs.reduce((sum, log) => sum + log.stableEnd, 0),
+    ]
+    const reads = { flushForRead, retypeForRead, positionsInMemory }
     const erasures = (this.#erasures ??= new ShardErasures(this, this.#services.maintenance)).handlers
     const current = currentHandlers(() => this.currentMaintainer, this.#services.env, this.scope.signal)
     const flushes = { ...this.flushes.flusher.handlers, flushAlong: () => this.flushes.flushAlong() }
-    return { ...flushes, ...this.appended.handlers, ...tableHandlers(this), ...erasures, ...current, flushForRead, retypeForRead }
+    return { ...flushes, ...this.appended.handlers, ...tableHandlers(this), ...erasures, ...current, ...reads }
   }
 
   /**

@@ -79,6 +79,23 @@ describe('SQL in the console', needsBrowser, () => {
     await sees(page, "decode([h.value FOR h IN headers IF h.key = 'source'][-1])")
   })
 
+  test('a statement is saved as a view, and a query of it says how old its result is', async t => {
+    const broker = await startTestBroker({ store: 'memory:', args: ['--sql-timeout-ms', '150000'] })
+    t.after(() => broker.kill())
+    const page = await open(t, `${broker.http}/#/sql`)
+    await field(page, 'Statement').fill('SELECT count(*) AS n FROM range(3)')
+    await button(page, 'Save as view').click()
+    await field(page, 'Name').fill('three')
+    await field(page, 'Refresh a table').selectOption('Every hour')
+    await assertAccessible(page)
+    await button(page, 'Create').click()
+    await sees(page, 'Created views.three')
+    assert.equal((await httpClient({ url: broker.http }).call('GET /views/:view', { view: 'three' })).everyMs, 3_600_000)
+    await field(page, 'Statement').fill('FROM views.three')
+    await button(page, 'Run').click()
+    await sees(page, /views\.three as of/)
+  })
+
   test('a statement is saved as a topic, whose page has its query and its failed records', async t => {
     const broker = await startTestBroker({ store: 'memory:', args: ['--sql-timeout-ms', '150000'] })
     t.after(() => broker.kill())

@@ -127,7 +127,7 @@ test('a topic whose flushes are suspended is not served without its records', as
 test('names, namespaces and writes are answered as the specification says', async () => {
   await cluster.createTopic('shop.orders', brokers[0]!)
   assert.deepEqual(await store.list('topics/shop.orders/_iceberg/'), [])
-  assert.deepEqual(await ask(1, '/iceberg/v1/namespaces'), { status: 200, namespaces: [['topics'], ['current']] })
+  assert.deepEqual(await ask(1, '/iceberg/v1/namespaces'), { status: 200, namespaces: [['topics'], ['current'], ['views']] })
   assert.deepEqual(await ask(1, '/iceberg/v1/namespaces?parent=topics'), { status: 200, namespaces: [] })
   assert.ok(
     ((await ask(1, '/iceberg/v1/config'))['endpoints'] as string[]).includes('GET /v1/{prefix}/namespaces/{namespace}/tables/{table}'),

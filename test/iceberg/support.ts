@@ -17,7 +17,7 @@ export interface DataFile {
 }
 
 export async function readAvro<T>(store: ObjectStore, url: string): Promise<T[]> {
-  const bytes = await store.get(url.slice(url.search(/(topics|current)\//)))
+  const bytes = await store.get(url.slice(url.search(/(topics|current|views)\//)))
   assert.ok(bytes !== null, `${url} is missing`)
   return await Readable.from([Buffer.from(bytes)])
     .pipe(new avsc.streams.BlockDecoder())

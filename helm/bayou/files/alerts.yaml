@@ -166,6 +166,15 @@ groups:
           summary: A derived topic has stopped or is stalled.
           description: 'Halted derived topics on {{ $labels.instance }}: {{ $value }}. Run bayou derive list to find them, and bayou derive status for the reason.'
 
+      - alert: BayouViewFailing
+        expr: bayou_views_failing{job="bayou"} > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A view cannot be refreshed, so its table is out of date.
+          description: 'Failing views on {{ $labels.instance }}: {{ $value }}. Run bayou view list to find them, and bayou view describe for the cause.'
+
       - alert: BayouColumnsFlawed
         expr: bayou_table_flawed_topics{job="bayou"} > 0
         for: 15m

@@ -16,7 +16,7 @@ import type { Cli } from '../host.ts'
 import { onBroker } from '../session.ts'
 import type { Session } from '../session.ts'
 import type { Terminal } from '../terminal/terminal.ts'
-import { counted } from '../terminal/units.ts'
+import { counted, secondsText } from '../terminal/units.ts'
 import { printResult } from './result-table.ts'
 import { statementOf } from './statement.ts'
 
@@ -143,7 +143,10 @@ function print(result: SqlResult, options: SqlOptions, terminal: Terminal): void
   if (options.csv === true || options.spreadsheet === true)
     return void terminal.write(csvOf(result, readerOf(options)).split(/\r?\n/).map(withoutControls).join('\n'))
   const isCut = printResult(terminal, result)
-  const versions = result.tables.flatMap(({ name, version }) => (version === null ? [] : [`, ${name} at version ${version}`]))
+  const versions = result.tables.flatMap(({ name, version, refreshedAt }) => {
+    if (refreshedAt !== undefined) return `, ${name} as of ${secondsText(Math.max(0, Date.now() - refreshedAt) / 1000)} ago`
+    return version === null ? [] : `, ${name} at version ${version}`
+  })
   const summary = `${counted(result.rows.length, 'row')} in ${(result.elapsedMs / 1000).toFixed(2)} s${versions.join('')}.`
   terminal.note(isCut ? `${summary} Long values are truncated; use --csv or --json to print them in full.` : summary)
 }

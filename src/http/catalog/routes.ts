@@ -1,6 +1,7 @@
 /**
- * The routes of the Iceberg catalog. The namespace `topics` has a table with the records of each topic, and `current` has the
- * current-state tables. Listing a table needs DESCRIBE on its topic, and loading it or its credentials READ.
+ * The routes of the Iceberg catalog. The namespace `topics` has a table with the records of each topic, `current` has the
+ * current-state tables, and `views` the tables of views. Listing a table needs DESCRIBE on its topic or view, and loading it or its
+ * credentials READ.
  *
  * Source: Iceberg's `rest-catalog-open-api.yaml`.
  */
@@ -15,14 +16,19 @@ import { IcebergTables } from '../../../storage/iceberg/iceberg-tables.ts'
 import type { LoadedMetadata } from '../../../storage/iceberg/iceberg-tables.ts'
 import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import { obstacleInRecord } from '../../../storage/journal/obstacles.ts'
+import { liveViews } from '../../../storage/journal/views.ts'
+import type { ViewRecord } from '../../../storage/journal/views.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import type { ParquetCodec } from '../../../storage/parquet/parquet-codec.ts'
+import { viewLocation } from '../../../storage/paths.ts'
 import { withTimeout } from '../../../storage/tasks/timeout.ts'
 import { TimeSlice } from '../../../storage/tasks/time-slices.ts'
 import type { Broker } from '../../api/common/services.ts'
 import { RateLimiter } from '../../logging/logging.ts'
 import { FairSlots } from '../../quotas/fair-slots.ts'
+import { storedResultOf } from '../../views/outcome.ts'
+import { onView, visibleView } from '../../views/rights.ts'
 import { ApiError } from '../api/contract/api-error.ts'
 import { hidingSources, tableLacksOf } from '../api/derived/lacks.ts'
 import type { CredentialVendor } from '../credentials/credential-vendor.ts'
@@ -45,7 +51,7 @@ export interface CatalogObserver {
   readonly published: () => void
 }
 
-const NAMESPACES = ['topics', 'current'] as const
+const NAMESPACES = ['topics', 'current', 'views'] as const
 type Namespace = (typeof NAMESPACES)[number]
 
 /** Separates the levels of a namespace. */
@@ -80,7 +86,7 @@ export class CatalogRoutes implements Routes {
       rule: { ...ofTables, auditedAs: 'Iceberg loadTable', slots: new FairSlots(LOADS_MAX, LOADS_OF_HOLDER_MAX) },
       answer: call => this.#load(call),
     },
-    { key: 'HEAD /namespaces/{namespace}/tables/{table}', rule: ofTables, answer: call => topicOf(call).then(() => exists) },
+    { key: 'HEAD /namespaces/{namespace}/tables/{table}', rule: ofTables, answer: call => this.#find(call).then(() => exists) },
     {
       key: 'GET /namespaces/{namespace}/tables/{table}/credentials',
       rule: { ...ofTables, exposes: 'records', auditedAs: 'Iceberg loadCredentials' },
@@ -147,6 +153,17 @@ export class CatalogRoutes implements Routes {
     const { journal, env } = this.#broker
     const namespace = assertNamespace(namespaceOf(call))
     await journal.poll()
+    if (namespace[0] === 'views') {
+      const kept = liveViews(journal.state).filter(
+        ({ name, everyMs }) => everyMs !== undefined && call.caller.may(onView('DESCRIBE', name)),
+      )
+      return ok({
+        identifiers: kept
+          .map(({ name }) => name)
+          .sort()
+          .map(name => ({ namespace, name })),
+      })
+    }
     const timeSlice = new TimeSlice(env.clock)
     const names: string[] = []
     for (const topic of Array.from(journal.state.topics.values())) {
@@ -157,11 +174,30 @@ export class CatalogRoutes implements Routes {
     return ok({ identifiers: names.sort().map(name => ({ namespace, name })) })
   }
 
+  async #find(call: Call): Promise<TopicRecord | ViewRecord> {
+    const [first, ...rest] = namespaceOf(call)
+    if (first !== 'views') return await topicOf(call)
+    const { journal } = this.#broker
+    const name = [...rest, call.parameters['table']].join('.')
+    await journal.poll()
+    const view = visibleView(journal.state, name, call.caller)
+    if (view?.everyMs === undefined) throw new ApiError(404, 'NoSuchTableException', `there is no table views.${name}`)
+    return view
+  }
+
+  async #metadataOfView(view: ViewRecord, { signal, caller }: Call): Promise<LoadedMetadata & { folder: string }> {
+    const stored = await storedResultOf(view, caller, { broker: this.#broker, reader: this.#reader })
+    if (stored === null) throw new ApiError(503, 'TABLE_NOT_READABLE', `the view ${view.name} has not been refreshed yet`)
+    if (stored.problem !== null) throw new NotIcebergError(stored.problem)
+    const { location, metadata } = stored.state
+    const loaded = await this.#tables.load({ topicId: hashOf(metadata.id), ...this.#reader.openRebuilt(location) }, signal)
+    return { ...loaded, folder: location }
+  }
+
   async #metadataOf(topic: TopicRecord, namespace: Namespace, { signal, caller }: Call): Promise<LoadedMetadata & { folder: string }> {
     const maintained = namespace === 'current' ? this.#openCurrent(topic) : null
     const obstacle = obstacleInRecord('showAsIceberg', topic)
     if (obstacle !== null) throw new NotIcebergError(obstacle.reason)
-    if (this.#broker.storeLocation === 'memory') throw new NotIcebergError('other programs cannot read the store memory:')
     const lacks = tableLacksOf(topic, this.#broker, maintained !== null)
     if (lacks.length > 0) throw new NotIcebergError(hidingSources([topic], { caller, parts: { broker: this.#broker } })(lacks.join(' ')))
     if (maintained === null) {
@@ -186,29 +222,37 @@ export class CatalogRoutes implements Routes {
     throw new ApiError(400, 'TABLE_NOT_READABLE', `current.${topic.name} cannot be served: ${reason}`)
   }
 
-  async #credentialOf(topic: TopicRecord, folder: string, call: Call): Promise<StorageCredential> {
-    return storageCredentialOf(await this.#vendor.vend(topic, folder, call), namespaceOf(call)[0]!, topic.name)
+  async #credentialOf(found: TopicRecord | ViewRecord, folder: string, call: Call): Promise<StorageCredential> {
+    const vending = isView(found)
+      ? this.#vendor.vendFolder(onView('READ', found.name), folder, call)
+      : this.#vendor.vend(found, folder, call)
+    return storageCredentialOf(await vending, namespaceOf(call)[0]!, found.name)
   }
 
   /** Running queries renew their credentials here, so nothing is flushed. */
   async #loadCredentials(call: Call): Promise<Reply> {
-    const topic = await topicOf(call)
-    const maintained = namespaceOf(call)[0] === 'current' ? this.#openCurrent(topic) : null
-    return ok({ 'storage-credentials': [await this.#credentialOf(topic, maintained?.location ?? this.#reader.locationOf(topic), call)] })
+    const found = await this.#find(call)
+    const folderOf = (topic: TopicRecord): string =>
+      namespaceOf(call)[0] === 'current' ? this.#openCurrent(topic).location : this.#reader.locationOf(topic)
+    return ok({
+      'storage-credentials': [await this.#credentialOf(found, isView(found) ? viewLocation(found.name) : folderOf(found), call)],
+    })
   }
 
   async #load(call: Call): Promise<Reply> {
     const { caller } = call
-    const topic = await topicOf(call)
-    const { name } = topic
+    const found = await this.#find(call)
+    const { name } = found
     const namespace = namespaceOf(call)[0] as Namespace
-    if (!caller.isGranted(onTopic('READ', name)))
-      throw new ApiError(403, 'TOPIC_AUTHORIZATION_FAILED', `loading the table needs READ on the topic ${name}`)
+    const need = (isView(found) ? onView : onTopic)('READ', name)
+    if (!caller.isGranted(need))
+      throw new ApiError(403, 'TOPIC_AUTHORIZATION_FAILED', `loading the table needs READ on the topic ${need.name}`)
     try {
-      const { url, metadata, folder } = await this.#metadataOf(topic, namespace, call)
+      if (this.#broker.storeLocation === 'memory') throw new NotIcebergError('other programs cannot read the store memory:')
+      const { url, metadata, folder } = await (isView(found) ? this.#metadataOfView(found, call) : this.#metadataOf(found, namespace, call))
       // PyIceberg and DuckDB always ask. A caller who may not have credentials still gets the table, and can read it with its own.
       const isVended = this.#vendor.isEnabled && asksForCredentials(call.headers) && caller.isAllowed('records')
-      const credential = isVended ? await this.#credentialOf(topic, folder, call) : null
+      const credential = isVended ? await this.#credentialOf(found, folder, call) : null
       const isDuckDb = /^duckdb\//i.test(String(call.headers['user-agent']))
       return ok({
         'metadata-location': url,
@@ -245,6 +289,10 @@ async function topicOf(call: Call): Promise<TopicRecord> {
   return topic
 }
 
+function isView(found: TopicRecord | ViewRecord): found is ViewRecord {
+  return 'sql' in found
+}
+
 function namespaceOf({ parameters: { namespace = '' } }: Call): readonly string[] {
   return namespace.split(SEPARATOR)
 }
@@ -262,6 +310,6 @@ function assertNamespace(namespace: readonly string[]): readonly string[] {
   throw new ApiError(
     404,
     'NoSuchNamespaceException',
-    `there is no namespace ${namespace.join('.')}; the tables are in ${NAMESPACES.join(' and ')}`,
+    `there is no namespace ${namespace.join('.')}; the tables are in ${NAMESPACES.join(', ')}`,
   )
 }

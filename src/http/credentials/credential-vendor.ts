@@ -21,6 +21,7 @@ import type { Principal } from '../../security/principal.ts'
 import { ApiError } from '../api/contract/api-error.ts'
 import type { TableCredentials } from '../api/contract/tables.ts'
 import { onTopic } from '../gate/caller.ts'
+import type { Need } from '../gate/caller.ts'
 import type { Call } from '../gate/route.ts'
 import { SessionCache } from './session-cache.ts'
 
@@ -72,10 +73,19 @@ export class CredentialVendor {
   }
 
   /** `folder` is the location of one of the topic's tables in the store. `http.api` must allow the caller records. Throws ApiError. */
-  async vend(topic: TopicRecord, folder: string, { caller, signal }: Pick<Call, 'caller' | 'signal'>): Promise<TableCredentials> {
-    const { config, journal, storeLocation } = this.#parts
+  async vend(topic: TopicRecord, folder: string, call: Pick<Call, 'caller' | 'signal'>): Promise<TableCredentials> {
+    return await this.vendFolder(onTopic('READ', topic.name), folder, call, () => this.#assertReadable(topic, folder))
+  }
+
+  /** Like `vend`, for any table that `need` allows to read. `check` may throw a further refusal. */
+  async vendFolder(
+    need: Need,
+    folder: string,
+    { caller, signal }: Pick<Call, 'caller' | 'signal'>,
+    check?: () => Promise<void>,
+  ): Promise<TableCredentials> {
+    const { config, storeLocation } = this.#parts
     const { principal, address } = caller
-    const need = onTopic('READ', topic.name)
     caller.require(need, 'getting table credentials')
     if (!this.isEnabled)
       throw new ApiError(
@@ -84,23 +94,7 @@ export class CredentialVendor {
         'table credentials are disabled on this broker',
         'Set table.credentials.enable to true.',
       )
-    const obstacle = obstacleTo('vendCredentials', topic, journal.state)
-    if (obstacle !== null)
-      throw new ApiError(
-        obstacle.kind === 'waits' ? 503 : 400,
-        'NO_TABLE_CREDENTIALS',
-        `topic ${topic.name}: ${obstacle.reason}`,
-        obstacle.hint,
-      )
-    if (await this.#hasRestoredRows(topic).catch((error: unknown) => this.#fail(error, folder))) {
-      const reason = 'the topic was restored, and earlier versions of its table still contain erased records'
-      throw new ApiError(
-        503,
-        'NO_TABLE_CREDENTIALS',
-        `topic ${topic.name}: ${reason}`,
-        'Try again when the erasure has completed and has a receipt.',
-      )
-    }
+    await check?.()
 
     const { audited, ...session } = await this.#slots.run(caller.holder, () => this.#sessionOf(folder, principal), signal)
     const location = `${storeLocation}/${folder}`
@@ -121,6 +115,26 @@ export class CredentialVendor {
     const reads = await withTimeout(env.clock, READ_TRIAL_MS, (await this.#openService()).readsObjects(engine.store))
     if (reads === undefined) throw new StoreError('timeout', `the object store did not respond within ${READ_TRIAL_MS} ms`)
     return reads
+  }
+
+  async #assertReadable(topic: TopicRecord, folder: string): Promise<void> {
+    const obstacle = obstacleTo('vendCredentials', topic, this.#parts.journal.state)
+    if (obstacle !== null)
+      throw new ApiError(
+        obstacle.kind === 'waits' ? 503 : 400,
+        'NO_TABLE_CREDENTIALS',
+        `topic ${topic.name}: ${obstacle.reason}`,
+        obstacle.hint,
+      )
+    if (await this.#hasRestoredRows(topic).catch((error: unknown) => this.#fail(error, folder))) {
+      const reason = 'the topic was restored, and earlier versions of its table still contain erased records'
+      throw new ApiError(
+        503,
+        'NO_TABLE_CREDENTIALS',
+        `topic ${topic.name}: ${reason}`,
+        'Try again when the erasure has completed and has a receipt.',
+      )
+    }
   }
 
   /** Consumers wait only until the rows have left the newest version of the table. Credentials read the earlier ones too. */

@@ -66,7 +66,7 @@ export class Database {
     await connection.run('SET asof_loop_join_threshold = 0')
     defineLastValues(connection)
     definePickedMembers(connection)
-    await connection.run(`SET allowed_configs = ['${planSettings.join("', '")}']`)
+    await connection.run(`SET allowed_configs = ['${[...planSettings, 'preserve_insertion_order'].join("', '")}']`)
     await connection.run(`SET allowed_directories = ['./']; SET enable_external_access = false; SET lock_configuration = true`)
     return new Database(instance, connection, limits, sendRows, supply)
   }
@@ -84,6 +84,7 @@ export class Database {
       this.#hasTime = true
       if (name === 'inspect') return await inspect(this.#connection, input.sql)
       if (name === 'withParameters') return await withParameters(this.#connection, input.sql, input.parameters)
+      if (name === 'isVolatile') return await (await import('./is-volatile.ts')).isVolatile(this.#connection, input.sql)
       if (name === 'mentions') return mentionsOf(await syntaxOf(this.#connection, input.sql), input.name)
       if (name === 'plan') return await this.#tables.plan(input)
       if (name === 'uses') return await this.#tables.uses(input)
@@ -101,6 +102,10 @@ export class Database {
         }
         await this.#tables.select({ sql: input.sql, limit: 2 ** 40, scope: 'all' }, save)
         return null
+      }
+      if (name === 'select' && input.fileBytes !== undefined) {
+        const { writeTable } = await import('./write-table.ts')
+        return await this.#tables.select(input, () => writeTable(this.#connection, input, this.#limits.spillBytes))
       }
       if (name === 'select') {
         const { batches, ...selected } = await this.#tables.select(input, () =>

@@ -43,7 +43,8 @@ export async function syntaxOf(connection: DuckDBConnection, sql: string): Promi
     select = await asSelect(connection, sql)
     tree = await treeOf(connection, select.sql)
   }
-  if (tree.error) throw new SqlError('invalid', 'the statement is no query', ONLY_QUERIES)
+  const hint = /^\s*create\b[\w\s]{0,30}\bview\b/i.test(sql) ? 'Create a view with bayou view create.' : ONLY_QUERIES
+  if (tree.error) throw new SqlError('invalid', 'the statement is no query', hint)
   const { statements = [] } = tree
   if (statements.length !== 1) throw new SqlError('invalid', `one statement is needed, but the text has ${statements.length}`)
   return {

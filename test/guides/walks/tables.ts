@@ -57,6 +57,15 @@ export const walks: Walks = {
       await reader.sh(`bayou derive create form${at} '${query}'`)
   },
 
+  async 'docs/VIEWS.md'(reader) {
+    await reader.sh('bayou serve --store s3://bucket')
+    await reader.block('kafkajs')
+    await reader.block('bayou view create', { prints: /2026-03-01,de,2\s+2026-03-01,fr,7/ })
+    await reader.block('delta_scan', { prints: /'de', 2\)[^]*'fr', 7\)/ })
+    await reader.block('kafkajs')
+    await reader.block('delta_scan', { soon: /'de', 4\)[^]*'fr', 14\)/ })
+  },
+
   async 'docs/SCHEMAS.md'(reader) {
     await reader.sh('bayou serve')
     // The first use of the registry, and of the catalog below, can fail on a busy machine.

@@ -191,6 +191,11 @@ const tables: Scene[] = [
         await site.call('POST', '/derived-topics', { name: 'derived', sql: 'SELECT key, 2 // id AS id FROM source', onError: 'stop' })
         return () => site.write('source', { value: { id: 0 } })
       }),
+      fault('the query of a view fails', { BayouViewFailing: 12 }, async site => {
+        await site.create('viewed', { 'bayou.value.format': 'json' })
+        await site.call('POST', '/views', { name: 'view', sql: `SELECT error('a record') AS id FROM viewed`, everyMs: MINUTE_MS })
+        return () => site.write('viewed', { value: { id: 0 } })
+      }),
     ],
   },
   {

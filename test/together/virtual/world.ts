@@ -34,6 +34,8 @@ import { replaceThreads } from './threads.ts'
 const USUAL: readonly FaultRule[] = [{ delayMs: [1, 15] }]
 const LOSSY: readonly FaultRule[] = [{ delayMs: [1, 15], failBefore: 0.05, loseReply: 0.2 }]
 const OPERATIONS = ['get', 'getRange', 'head', 'putIfAbsent', 'put', 'list', 'delete'] as const
+/** For folders that are no store of the world, such as the temporary tables of views. */
+const onDisk = Object.getOwnPropertyDescriptors(DirectoryStore.prototype)
 const HTTP_PORTS_FROM = 10_000
 const FAST_FOLDERS = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
 
@@ -75,8 +77,10 @@ export class VirtualWorld implements World, Network {
     replaceChildren(this.env)
     const slow = (url: string): ObjectStore => new FaultyStore(this.#stores.get(url)!, ofCommands, USUAL)
     DirectoryStore.prototype.prepare = () => Promise.resolve()
+    const stores = this.#stores
     for (const name of OPERATIONS)
       DirectoryStore.prototype[name] = function (this: DirectoryStore, ...args: unknown[]) {
+        if (!stores.has(this.url)) return Reflect.apply(onDisk[name].value!, this, args) as never
         const store = slow(this.url)
         return Reflect.apply(store[name], store, args) as never
       }

@@ -33,6 +33,7 @@ import { summarizeTopics } from './topic-summaries.ts'
 import { declarationOperations } from '../declarations/operations.ts'
 import { derivedOperations } from '../derived/operations.ts'
 import { ownerWarnings } from '../derived/owners.ts'
+import { viewOperations } from '../views/operations.ts'
 
 const PAGE_TURN_MS = 2000
 
@@ -47,6 +48,7 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
   ...schemaOperations,
   ...sqlOperations,
   ...derivedOperations,
+  ...viewOperations,
   ...declarationOperations,
 
   async 'GET /topics/:topic/records'(input, context) {

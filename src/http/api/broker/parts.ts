@@ -40,6 +40,8 @@ export interface BrokerParts {
    * id of the derived topic and then by the id of its source.
    */
   readonly derivedNotes: () => Record<string, Record<string, Notes>>
+  /** Tells the duty of a view that its table was written outside of that duty. */
+  readonly viewRefreshed: (name: string) => void
   /** The digest of this broker's copy of `declarations.file`. */
   readonly declarationsDigest: () => string
   /** By setting: warnings of users and ACLs that are taken literally, but were probably meant otherwise. */

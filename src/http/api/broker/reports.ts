@@ -62,6 +62,7 @@ const reports = {
   groupLag: ({ groupLags }: AdminParts, id: string) => groupLags.ofGroup(id, LAG_WAIT_MS),
   emptyLags: ({ groupLags }: AdminParts) => groupLags.empty(LAG_WAIT_MS),
   derivedNotes: async ({ derivedNotes }: AdminParts) => derivedNotes(),
+  viewRefreshed: async ({ viewRefreshed }: AdminParts, name: string) => viewRefreshed(name) ?? true,
   link: ({ broker }: AdminParts, name: string) => broker.links.report(name),
   linkSync: ({ broker }: AdminParts, name: string) => broker.links.sync(name),
   linkProbe: ({ broker }: AdminParts, settings: string) => probeSource(JSON.parse(settings) as SourceSettings, broker),

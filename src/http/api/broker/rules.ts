@@ -1,4 +1,6 @@
 /** The access rule of each API route. The contract says what a route exposes, and this file says how ACLs apply to it. */
+import { onView } from '../../../views/rights.ts'
+import type { Operation } from '../../../security/acls.ts'
 import { onCluster, onTopic, toMonitor } from '../../gate/caller.ts'
 import type { Rule } from '../../gate/route.ts'
 import { onSubject } from '../../gate/subject-access.ts'
@@ -27,6 +29,7 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
   const ofLinks = { acl: () => onCluster('ALTER'), auditedAs: 'Link' } as const
   const toAlterDerived = { acl: ({ topic }: { topic: string }) => onTopic('ALTER_CONFIGS', topic), auditedAs: 'Derive' } as const
   const toSeeDerived = { acl: ({ topic }: { topic: string }) => onTopic('DESCRIBE', topic), auditedAs: 'Derive' } as const
+  const ofView = (operation: Operation) => ({ acl: ({ view }: { view: string }) => onView(operation, view), auditedAs: 'View' })
   const own: { readonly [Key in OwnKey]: Partial<Rule<Checked<Key>>> & Pick<Rule<Checked<Key>>, 'acl'> } = {
     // Open to every user, because the session explains why other routes are refused.
     'GET /session': { exposes: 'nothing', acl: 'none' },
@@ -75,6 +78,12 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     'POST /derived-topics/:topic/pause': toAlterDerived,
     'POST /derived-topics/:topic/resume': toAlterDerived,
     'DELETE /derived-topics/:topic': toAlterDerived,
+    'GET /views': { ...ofTable, acl: 'each' },
+    'POST /views': { acl: ({ name }) => onView('CREATE', name), auditedAs: 'View' },
+    'GET /views/:view': { ...ofTable, ...ofView('DESCRIBE') },
+    'PATCH /views/:view': ofView('ALTER_CONFIGS'),
+    'POST /views/:view/refresh': ofView('ALTER_CONFIGS'),
+    'DELETE /views/:view': ofView('DELETE'),
     // Each entry needs its own rights too.
     'POST /declarations': { acl: () => onCluster('DESCRIBE'), auditedAs: 'Apply', slots: slots.declarations },
     'GET /subjects': ofSchemas,

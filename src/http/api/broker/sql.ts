@@ -3,9 +3,11 @@ import { DeltaError } from '../../../../storage/delta/errors.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { topicByName } from '../../../../storage/journal/state.ts'
+import { liveViews } from '../../../../storage/journal/views.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.ts'
 import { FileGoneError } from '../../../../storage/partition/fetch-ahead.ts'
+import { LocalConnection } from '../../../calls/local-connection.ts'
 import { attachConfigOf } from '../../../topics/attachments.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { EncodedList, EncodedObject } from '../../json-pieces.ts'
@@ -25,7 +27,11 @@ import { fieldsOf, storedFieldsOf, tableOf } from '../../../sql/tables.ts'
 import type { Table } from '../../../sql/tables.ts'
 import type { View } from '../../../sql/view.ts'
 import { records, viewOf } from '../../../sql/views.ts'
+import type { ViewHost } from '../../../views/host.ts'
+import { answerOverViews } from '../../../views/results.ts'
+import { onView } from '../../../views/rights.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
+import { uncounted } from '../../gate/holdings.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
 import type { sqlRoutes } from '../contract/sql.ts'
@@ -36,6 +42,7 @@ import { timeOf } from '../kafka/partitions.ts'
 import { ShownNames } from '../../../sql/fields/shown-names.ts'
 import type { Metadata } from '../../../../storage/delta/actions.ts'
 import { queriedNamesOf } from '../../../../storage/delta/value-columns.ts'
+import { contextOf } from './context.ts'
 import type { BrokerContext } from './context.ts'
 import { longTransactions, transactionWarnings } from './long-transactions.ts'
 import type { AdminParts } from './parts.ts'
@@ -130,7 +137,10 @@ async function resultOf(
   const startMs = context.clock.monotonic()
   const sinceMs = since === undefined ? null : timeOf(since)
   const query = { sql, parameters: params, limit, sinceMs, asObjects: rowFormat === 'objects', file, allowIncomplete }
-  const [long, { columns, rows, truncated, tables, warnings }] = await Promise.all([longTransactions(context), answerQuery(query, context)])
+  const answering = answerOverViews(query, context.caller, viewHostOf(context.parts, context.signal), whole =>
+    answerQuery(whole, context),
+  ).catch((error: unknown) => Promise.reject(apiErrorOf(error) as Error))
+  const [long, { columns, rows, truncated, tables, warnings }] = await Promise.all([longTransactions(context), answering])
   warnings.push(...tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
   return { columns, rows, truncated, tables, warnings, elapsedMs: Math.round(context.clock.monotonic() - startMs) }
 }
@@ -191,6 +201,25 @@ export async function answerQuery(query: Query, context: BrokerContext): Promise
   }
 }
 
+/** Lets views run queries as the API does, until `caused` aborts. */
+export function viewHostOf(parts: AdminParts, caused: AbortSignal): ViewHost {
+  const { broker, tables, sql } = parts
+  const signal = AbortSignal.any([caused, parts.stopping])
+  return {
+    broker,
+    reader: tables.reader,
+    signal,
+    async answer(query, caller) {
+      signal.throwIfAborted()
+      using kafka = new LocalConnection(parts, caller)
+      signal.addEventListener('abort', () => kafka.end(), { signal: kafka.signal })
+      return await answerQuery(query, contextOf(parts, caller, kafka, uncounted))
+    },
+    inJob: (work, { holder }) => sql.run(work, signal, holder).catch((error: unknown) => Promise.reject(apiErrorOf(error) as Error)),
+    lacksOf: topic => tableLacksOf(topic, broker, true),
+  }
+}
+
 /** Without `catchUp`, a topic is not compared with its sources. */
 function topicsFor(context: BrokerContext, { topics, warnings, lacks }: Found, openEarly: Topics['open'], catchUp: CatchUp | null): Topics {
   const { parts } = context
@@ -205,6 +234,8 @@ function topicsFor(context: BrokerContext, { topics, warnings, lacks }: Found, o
     layouts: broker.engine.layouts,
     schemas: broker.schemas,
     describable: () => [...broker.topics.all()].filter(({ name, internal }) => !internal && context.caller.may(onTopic('DESCRIBE', name))),
+    describableViews: () =>
+      liveViews(broker.journal.state).flatMap(({ name }) => (context.caller.may(onView('DESCRIBE', name)) ? name : [])),
     columnsOf: topic => describe(topic, records, context),
     formatsOf: topic => formatsOf(topic, broker.config),
     async find(name, view) {

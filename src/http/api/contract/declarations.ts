@@ -3,7 +3,7 @@ import { z } from 'zod'
 import type { Routes } from './route.ts'
 
 const difference = z.object({
-  kind: z.enum(['topic', 'schema', 'derived', 'quota', 'acls']),
+  kind: z.enum(['topic', 'schema', 'derived', 'view', 'quota', 'acls']),
   name: z.string().describe('Name of the declared resource. Empty for ACLs, which together form one entry.'),
   line: z.int(),
   isNew: z.boolean(),

@@ -14,6 +14,7 @@ import { sqlRoutes } from './sql.ts'
 import { tableRoutes } from './tables.ts'
 import { deletedTopicRoutes, topicRoutes, topicSummaryRoutes } from './topics.ts'
 import { transactionRoutes } from './transactions.ts'
+import { viewRoutes } from './views.ts'
 
 export const routesBySubject = {
   cluster: { ...clusterRoutes, ...backgroundRoutes, ...declarationRoutes },
@@ -22,6 +23,7 @@ export const routesBySubject = {
   tables: tableRoutes,
   sql: sqlRoutes,
   derived: derivedRoutes,
+  views: viewRoutes,
   schemas: schemaRoutes,
   groups: groupRoutes,
   transactions: transactionRoutes,
@@ -41,6 +43,7 @@ export const routes = {
   ...tableRoutes,
   ...sqlRoutes,
   ...derivedRoutes,
+  ...viewRoutes,
   ...schemaRoutes,
   ...groupRoutes,
   ...transactionRoutes,

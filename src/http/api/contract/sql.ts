@@ -26,9 +26,10 @@ const result = z.object({
         version: z.int().nullable().describe('Table version. Null if the table does not exist yet.'),
         files: z.int(),
         bytes: z.int(),
+        refreshedAt: z.int().optional().describe('For a view that has a table or reads one: the time of its result, in Unix milliseconds.'),
       }),
     )
-    .describe('The topics that the query read, each with the number of bytes and data files read.'),
+    .describe('The topics and views that the query read, each with the number of bytes and data files read.'),
   warnings: z.array(z.string()),
   elapsedMs: z.number(),
 })
@@ -43,12 +44,14 @@ const scalar = z.union([
 ])
 const parameter = z.union([scalar, z.array(scalar).max(parametersMax)])
 
+export const sqlText = z
+  .string()
+  .min(1, { error: 'the statement is empty' })
+  .max(statementLengthMax, { error: 'the statement must be at most 100,000 characters long' })
+  .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' })
+
 const statement = z.strictObject({
-  sql: z
-    .string()
-    .min(1, { error: 'the statement is empty' })
-    .max(statementLengthMax, { error: 'the statement must be at most 100,000 characters long' })
-    .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' }),
+  sql: sqlText,
   params: z
     .union([z.array(parameter).max(parametersMax), z.record(z.string().max(100), parameter)])
     .optional()

@@ -16,6 +16,7 @@ import type { Plan, PlanContext } from './plan.ts'
 import { planSchema } from './schemas.ts'
 import { planAcls, planQuota } from './security.ts'
 import { planTopic } from './topics.ts'
+import { planView } from './views.ts'
 
 export interface Entry extends Pick<Difference, 'kind' | 'name' | 'line'> {
   /** Returns null if the cluster is as declared. */
@@ -33,12 +34,13 @@ export interface Step {
 }
 
 /** Returns the entries in the order in which they are applied. ACLs are last, since they can take rights from the caller. */
-export function entriesOf({ topics, schemas, derived, quotas, acls }: Declarations): Entry[] {
+export function entriesOf({ topics, schemas, derived, views, quotas, acls }: Declarations): Entry[] {
   const entry = (kind: Entry['kind'], name: string, line: number, plan: Entry['plan']): Entry => ({ kind, name, line, plan })
   return [
     ...topics.map(one => entry('topic', one.name, one.line, context => planTopic(one, context))),
     ...schemas.map(one => entry('schema', one.subject, one.line, context => planSchema(one, context))),
     ...derived.map(one => entry('derived', one.name, one.line, context => planDerived(one, context))),
+    ...views.map(one => entry('view', one.name, one.line, context => planView(one, context))),
     ...quotas.map(one => entry('quota', entityText(one.entity), one.line, context => planQuota(one, context))),
     ...acls.slice(0, 1).map(first => entry('acls', '', first.line, context => planAcls(acls, context))),
   ]
@@ -50,6 +52,7 @@ export async function planSteps(entries: readonly Entry[], context: Omit<PlanCon
     topic: new Set(),
     schema: new Set(),
     derived: new Set(),
+    view: new Set(),
     quota: new Set(),
     acls: new Set(),
   }

@@ -1,5 +1,6 @@
 /** Applies one copy of `declarations.file` with the rights of the broker. */
 import type { DutyStatus } from '../../../../storage/tasks/duties.ts'
+import { viewByName } from '../../../../storage/journal/views.ts'
 import { LocalConnection } from '../../../calls/local-connection.ts'
 import type { Declarations } from '../../../declarations/declarations.ts'
 import { peerBroker } from '../../../security/principal.ts'
@@ -34,11 +35,12 @@ export class Reconciler {
     return [...this.#failures.values()]
   }
 
-  /** Opens the entries of topics that were deleted since they were applied. Nothing else would create a derived one again. */
+  /** Opens the entries of topics and views that were deleted since they were applied. Nothing else would create a derived one again. */
   reopenMissing(): void {
     const open = new Set(this.#open)
+    const { topics, journal } = this.#parts.broker
     const isMissing = ({ kind, name }: Entry): boolean =>
-      (kind === 'topic' || kind === 'derived') && this.#parts.broker.topics.byName(name) === null
+      kind === 'view' ? viewByName(journal.state, name) === null : (kind === 'topic' || kind === 'derived') && topics.byName(name) === null
     this.#open = this.#entries.filter(entry => open.has(entry) || isMissing(entry))
   }
 

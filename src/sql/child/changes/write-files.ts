@@ -26,14 +26,7 @@ export async function writeFiles(
   const key = keyColumn.name
   // If the table has the columns of a topic, a message that is stored as bytes is in the ordinary column `value`.
   const message = topicFields.every(field => columns.some(({ name }) => name === field.name)) ? 'value' : messageColumns[0].name
-  const options = [
-    `FORMAT parquet, COMPRESSION ${compression}${compression === 'zstd' ? `, COMPRESSION_LEVEL ${ZSTD_LEVEL}` : ''}`,
-    `ROW_GROUP_SIZE_BYTES ${ROW_GROUP_BYTES}, DICTIONARY_SIZE_LIMIT ${DICTIONARY_ENTRIES}, WRITE_BLOOM_FILTER false`,
-    `FIELD_IDS {${idsOf(
-      all.map(({ physicalName: name, type }) => ({ name, type })),
-      rootId,
-    )}}`,
-  ].join(', ')
+  const options = parquetOptions(all, compression)
   const items = all.map(({ name, physicalName }) => `${identifier(name)} AS ${identifier(physicalName)}`)
   const write = async (from: string, number: number): Promise<WrittenFile[]> => {
     const path = `written ${number}.parquet`
@@ -51,6 +44,16 @@ export async function writeFiles(
     files.push(...(await write(`${rows} WHERE ${key} >= unhex('${start}')${below}${isInOrder ? '' : ` ORDER BY ${key}`}`, at)))
   }
   return files
+}
+
+/** The options of a COPY that writes data files with these columns. The setting `preserve_insertion_order` must be off. */
+export function parquetOptions(columns: readonly DeltaField[], compression: RowsToWrite['compression']): string {
+  const stored = columns.map(({ physicalName: name, type }) => ({ name, type }))
+  return [
+    `FORMAT parquet, COMPRESSION ${compression}${compression === 'zstd' ? `, COMPRESSION_LEVEL ${ZSTD_LEVEL}` : ''}`,
+    `ROW_GROUP_SIZE_BYTES ${ROW_GROUP_BYTES}, DICTIONARY_SIZE_LIMIT ${DICTIONARY_ENTRIES}, WRITE_BLOOM_FILTER false`,
+    `FIELD_IDS {${idsOf(stored, rootId)}}`,
+  ].join(', ')
 }
 
 async function describe(

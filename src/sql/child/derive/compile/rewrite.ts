@@ -27,7 +27,8 @@ interface Tables extends Positioned {
   flowing: { readonly alias: string; readonly use?: SourceUse } | null
 }
 
-const STATELESS = 'Each row must follow from one record. Do that in the queries that read the derived topic.'
+const STATELESS =
+  'Each row must follow from one record. Do that in a view (bayou view create), or in the queries that read the derived topic.'
 const LOOKUP = 'A backfill would see the rows of today. Join with VALUES, or join when you read the derived topic.'
 const modifierNames: Readonly<Record<string, string>> = { DISTINCT_MODIFIER: 'DISTINCT', ORDER_MODIFIER: 'ORDER BY' }
 const clauseNames = { group_expressions: 'GROUP BY', group_sets: 'GROUP BY', having: 'HAVING', qualify: 'QUALIFY', sample: 'a sample' }

@@ -1,0 +1,54 @@
+/** Plans a declared view, which the operations of `bayou view` then create or alter. */
+import { viewByName } from '../../../../storage/journal/views.ts'
+import { durationText } from '../../../config/durations.ts'
+import type { ViewDeclaration } from '../../../declarations/declarations.ts'
+import { definedViewIn, viewOf } from '../../../sql/views.ts'
+import { checkedView, definitionOf } from '../../../views/definitions.ts'
+import { onView } from '../../../views/rights.ts'
+import { ApiError } from '../contract/api-error.ts'
+import { viewOperations, withHost } from '../views/operations.ts'
+import { InvalidEntry, changeText } from './plan.ts'
+import type { Plan, PlanContext } from './plan.ts'
+
+export async function planView({ name, sql, everyMs, owner: declared }: ViewDeclaration, context: PlanContext): Promise<Plan | null> {
+  context.caller.require(onView('DESCRIBE_CONFIGS', name), 'applying a declaration')
+  const view = viewByName(context.parts.broker.journal.state, name)
+  const setsQuery = view === null || sql !== view.sql.trim() || (declared ?? context.defaultOwner ?? view.owner) !== view.owner
+  if (!setsQuery && everyMs === view.everyMs) return null
+  const setter = setsQuery ? context.asOwner(declared) : context
+  const { caller } = setter
+  caller.require(onView(view === null ? 'CREATE' : 'ALTER_CONFIGS', name), 'this change')
+
+  const warnings = await withHost(setter, async host => {
+    const { references } = await host.inJob(job => job.inspect(sql), caller).catch(asInvalidEntry)
+    const { pending } = context
+    const awaited = references.find(({ path }) => {
+      const { topic } = viewOf(path)
+      return pending.topic.has(topic) || pending.derived.has(topic) || pending.view.has(definedViewIn(path) ?? '')
+    })
+    if (awaited !== undefined) return [`The query cannot be checked until ${awaited.path.join('.')} is applied.`]
+    await checkedView(name, setsQuery ? await definitionOf(sql, caller, host) : view, everyMs, caller, host)
+    return []
+  })
+  const everyText = (ms: number | undefined): string | undefined => (ms === undefined ? undefined : durationText(ms))
+  const fields = [
+    ['sql', view?.sql.trim(), sql],
+    ['every', everyText(view?.everyMs), everyText(everyMs)],
+    ['owner', view?.owner, setsQuery ? caller.principal.name : view.owner],
+  ] as const
+  return {
+    isNew: view === null,
+    changes: fields.flatMap(([key, before, after]) => (before === after ? [] : changeText(key, before, after ?? null))),
+    warnings,
+    async apply() {
+      const change = { view: name, everyMs: everyMs ?? null, ...(setsQuery && { sql }) }
+      const applying =
+        view === null ? viewOperations['POST /views']({ name, sql, everyMs }, setter) : viewOperations['PATCH /views/:view'](change, setter)
+      return (await applying).warnings
+    },
+  }
+}
+
+function asInvalidEntry(error: unknown): never {
+  throw error instanceof ApiError && error.code === 'INVALID_SQL' ? new InvalidEntry(error.message) : error
+}

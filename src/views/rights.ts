@@ -1,0 +1,54 @@
+/** The rights on views, and those with which their queries run. */
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
+import { viewByName, withSourceViews } from '../../storage/journal/views.ts'
+import type { ViewRecord } from '../../storage/journal/views.ts'
+import type { Broker } from '../api/common/services.ts'
+import { ApiError } from '../http/api/contract/api-error.ts'
+import { Caller, onTopic } from '../http/gate/caller.ts'
+import type { Need } from '../http/gate/caller.ts'
+import { unrestricted } from '../http/gate/permission.ts'
+import type { Operation } from '../security/acls.ts'
+
+const byFoldedName = new WeakMap<JournalState['topics'], Map<string, TopicRecord[]>>()
+
+/** Rights on a view are granted on a TOPIC resource. No topic name begins with `@`, so ACLs on topic names or their prefixes do not match it. */
+export function onView(operation: Operation, name: string): Need {
+  return onTopic(operation, `@view:${name}`)
+}
+
+/** A view that the caller may not describe counts as nonexistent. */
+export function visibleView(state: JournalState, name: string, caller: Caller): ViewRecord | null {
+  return caller.may(onView('DESCRIBE', name)) ? viewByName(state, name) : null
+}
+
+export function noSuchView(name: string): ApiError {
+  return new ApiError(404, 'NO_SUCH_VIEW', `view ${name.slice(0, 300)}: does not exist`)
+}
+
+export function ownerOf({ name, owner, host }: ViewRecord, broker: Broker): Caller {
+  return new Caller({
+    identity: { principal: { type: 'User', name: owner }, isRevoked: () => false },
+    address: host.replace(/^\//, ''),
+    permission: unrestricted,
+    audited: { api: 'View', route: `views.${name}` },
+    authority: broker,
+    clock: broker.env.clock,
+  })
+}
+
+/** The topics that the names in a view's query may stand for. SQL ignores letter case unless that is ambiguous. */
+export function topicsOf(view: ViewRecord, { topics }: JournalState): TopicRecord[] {
+  const alike = byFoldedName.getOrInsertComputed(topics, () => Map.groupBy(topics.values(), ({ name }) => name.toLowerCase()))
+  return view.topics.flatMap(name => alike.get(name.toLowerCase()) ?? [])
+}
+
+/** Errors and warnings of a query may quote its sources. So only its owner and those who may read all sources see them. */
+export function shownTo(caller: Caller, view: ViewRecord, state: JournalState, text: string): string {
+  const mayRead = (one: ViewRecord): boolean =>
+    one.views.every(name => caller.may(onView('READ', name))) &&
+    [...one.topics, ...topicsOf(one, state).map(({ name }) => name)].every(name => caller.may(onTopic('READ', name)))
+  const isOwner = caller.principal.type === 'User' && caller.principal.name === view.owner
+  const isShown = caller.permission.allows('records') && (isOwner || withSourceViews(state, [view]).every(mayRead))
+  return isShown ? text : 'Only its owner, and users who may read its sources, can see the details.'
+}
