@@ -122,8 +122,8 @@ async function produce(target: Target, name: string, batches: readonly Uint8Arra
   const client = await RawClient.connect(target.address)
   const queue = batches.values()
   const send = async (): Promise<void> => {
-    for (const records of queue) {
-      const topicData = [{ name, partitionData: [{ index: 0, records }] }]
+    for (const batch of queue) {
+      const topicData = [{ name, partitionData: [{ index: 0, records: [batch] }] }]
       const { responses } = await client.send(Produce, 9, { transactionalId: null, acks: -1, timeoutMs: 60_000, topicData })
       const { errorCode } = responses[0]!.partitionResponses[0]!
       if (errorCode !== 0) throw new Error(`a batch was refused with the error ${errorCode}`)
