@@ -48,7 +48,7 @@ test('all tables of a statement are found, with their places', async () => {
 test('names that might silently stand for something else than a field of a message are found', async () => {
   const sql = 'SELECT a FROM t, (SELECT b, t.c, 1 AS d FROM u GROUP BY d) WHERE User = 1 AND e IN (SELECT f FROM u JOIN v USING (g))'
   const { names, unsureNames } = await inspect(connection, sql)
-  assert.deepEqual([names.toSorted().join(' '), unsureNames.toSorted().join(' ')], ['User a b c d e f g t', 'User b e f'])
+  assert.deepEqual([names.toSorted().join(' '), unsureNames.toSorted().join(' ')], ['User a b c d e f g t', 'User b d e f'])
 })
 
 test('a table gets another name in a statement, and keeps its alias', async () => {
