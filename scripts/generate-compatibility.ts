@@ -104,6 +104,7 @@ const differences = [
   'Consumers of the message formats 0 and 1 get uncompressed messages, also of zstd batches, and the first message of a response is whole even if it exceeds their fetch size.',
   'Every member of a share group is assigned all partitions of its topics. `share.partition.max.record.locks` counts unfinished records only, so one slow record does not stop its partition.',
   'If the dead-letter topic of a share group is unavailable, Bayou keeps retrying, whereas Kafka drops the dead letter after five attempts. A record that is too large for that topic is written there without its key and value ([dead-letter topics](GROUPS.md#dead-letter-topics)).',
+  'A committed offset [does not expire](GROUPS.md#how-long-offsets-are-kept) while its topic has the next record.',
   'In a streams group, stateful tasks warm up before they move to another instance, and an empty group accepts a new topology.',
   'Partitions, streams groups and the size of a decoded request have [limits](LIMITS.md#records-topics-and-groups) that Kafka lacks.',
 ]

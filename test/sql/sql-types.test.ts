@@ -81,7 +81,8 @@ test('SQL types of columns', async t => {
   await t.test('an object with too many members for columns is JSON', async () => {
     const deps = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`package${at}`, at]))
     await create(api, 'packages', [{ id: 1, meta: { name: 'a', deps } }], { ...auto, 'bayou.value.columns.max': '10' })
-    const [[type, json]] = await rows("SELECT typeof(meta.deps), to_json({'all': meta.deps}) FROM packages")
-    assert.deepEqual([type, JSON.parse(json)], ['JSON', { all: deps }])
+    const [[json]] = await rows("SELECT to_json({'all': meta.deps}) FROM packages")
+    const { type } = (await api.call('GET /sql/tables/:name', { name: 'packages' })).columns.find(({ name }) => name === 'meta')!
+    assert.deepEqual([type, JSON.parse(json)], ['STRUCT("name" VARCHAR, "deps" JSON)', { all: deps }])
   })
 })
