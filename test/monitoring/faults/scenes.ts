@@ -193,7 +193,7 @@ const tables: Scene[] = [
       }),
       fault('the query of a view fails', { BayouViewFailing: 12 }, async site => {
         await site.create('viewed', { 'bayou.value.format': 'json' })
-        await site.call('POST', '/views', { name: 'view', sql: `SELECT error('a record') AS id FROM viewed`, everyMs: MINUTE_MS })
+        await site.call('POST', '/views', { name: 'view', sql: 'SELECT 2 // id AS id FROM viewed', everyMs: MINUTE_MS })
         return () => site.write('viewed', { value: { id: 0 } })
       }),
     ],
