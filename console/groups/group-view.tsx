@@ -5,6 +5,7 @@ import type { GroupDetail, GroupMember, PartitionLag } from '../../src/http/api/
 import { api, hasStatus, useApi } from '../lib/api.ts'
 import { count, duration, plural } from '../lib/format.ts'
 import { href, navigate } from '../lib/router.ts'
+import { consoleText } from '../lib/wording.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { DialogButton, DialogMenu, FormDialog } from '../ui/dialogs.tsx'
@@ -13,6 +14,7 @@ import type { Values } from '../ui/fields.tsx'
 import { Bar, Card, Page, Stat, Stats } from '../ui/layout.tsx'
 import { Empty, Loaded, Notice } from '../ui/states.tsx'
 import { GroupState, groupTitle, lagScale, lagText } from './groups-view.tsx'
+import { LagTrend } from './lag-trend.tsx'
 import { ResetOffsets } from './reset-offsets.tsx'
 
 const age = (seconds: number | null): string => duration(seconds === null ? null : seconds * 1000)
@@ -38,14 +40,10 @@ export function GroupView({ id }: { id: string }): ReactNode {
           <>
             {group.causes?.map(({ topic, message, advice, isFault }) => (
               <Notice key={topic} tone={isFault === false ? 'plain' : 'warning'} title={message}>
-                {advice}
+                {consoleText(advice)}
               </Notice>
             ))}
-            {(group.deletedUnread ?? 0) > 0 && (
-              <Notice tone="warning" title={deletedUnreadText(group.deletedUnread!).message}>
-                {deletedUnreadText(group.deletedUnread!).advice}
-              </Notice>
-            )}
+            <DeletedUnread group={group} />
             <Stats>
               <Stat label="Lag" note={lagNote(group)}>
                 {lagText(group)}
@@ -60,6 +58,7 @@ export function GroupView({ id }: { id: string }): ReactNode {
                 {group.type}
               </Stat>
             </Stats>
+            <LagTrend group={group} />
             <Card title="Partitions">
               <DataTable
                 label="Lag by partition"
@@ -83,6 +82,22 @@ export function GroupView({ id }: { id: string }): ReactNode {
         )}
       </Loaded>
     </Page>
+  )
+}
+
+function DeletedUnread({ group: { deletedUnread = 0, partitions } }: { group: GroupDetail }): ReactNode {
+  if (deletedUnread === 0) return null
+  const { message, advice } = deletedUnreadText(deletedUnread)
+  // Once the group has moved on, only their number is known.
+  const ranges = partitions.flatMap(({ topic, partition, offset, startOffset }) =>
+    offset !== null && startOffset !== null && offset < startOffset
+      ? `${topic}, partition ${partition}: offsets ${offset} to ${startOffset - 1}`
+      : [],
+  )
+  return (
+    <Notice tone="warning" title={message} details={ranges.join('\n')}>
+      {consoleText(advice)}
+    </Notice>
   )
 }
 

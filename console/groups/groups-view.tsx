@@ -5,6 +5,7 @@ import { topicOfDerivedId } from '../../src/security/derived-clients.ts'
 import { useApi } from '../lib/api.ts'
 import { count, plural } from '../lib/format.ts'
 import { href, useRoute } from '../lib/router.ts'
+import { noAccessText, useSession } from '../lib/session.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { Filter, ParamCheckbox, useFilter } from '../ui/fields.tsx'
@@ -55,9 +56,12 @@ function GroupTable({ groups, topic }: { groups: readonly GroupSummary[]; topic:
   const { params } = useRoute()
   const matches = useFilter()
   const listed = groups.filter(group => !isInternal(group) || params.has('internal'))
+  const session = useSession()
+  // With this right, Kafka lists all groups.
+  const seesAll = session.clusterOperations.includes('DESCRIBE')
   const none = (
-    <Empty icon={Waypoints} title={topic ? 'No groups consume this topic' : 'No groups yet'}>
-      A group appears when a consumer with a group id subscribes to a topic.
+    <Empty icon={Waypoints} title={!seesAll ? 'No groups to show' : topic ? 'No groups consume this topic' : 'No groups yet'}>
+      {seesAll ? 'A group appears when a consumer with a group id subscribes to a topic.' : noAccessText(session, 'groups')}
     </Empty>
   )
   if (groups.length === 0) return none

@@ -5,6 +5,7 @@ import type { Input, Output } from '../../src/http/api/contract/routes.ts'
 import { api, useApi } from '../lib/api.ts'
 import { count, plural } from '../lib/format.ts'
 import { useSession } from '../lib/session.ts'
+import { adviceText } from '../lib/wording.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { FormDialog } from '../ui/dialogs.tsx'
@@ -31,6 +32,13 @@ function targetOf(kind: string, amount: string): Input<Route>['to'] | null {
   if (kind === 'earliest' || kind === 'latest') return kind
   if (amount === '') return null
   return kind === 'time' ? { time: new Date(amount).getTime() } : kind === 'offset' ? { offset: Number(amount) } : { shift: Number(amount) }
+}
+
+function amountProblem(kind: string, amount: string): string | null {
+  if (amount === '') return null
+  if (kind === 'time') return new Date(amount).getTime() >= 0 ? null : 'Enter a time after 1970.'
+  if (!Number.isSafeInteger(Number(amount))) return 'Enter a whole number.'
+  return kind === 'offset' && Number(amount) < 0 ? 'An offset cannot be negative. To rewind by some records, choose “Shift by”.' : null
 }
 
 /** Returns the requests that set exactly the offsets of a preview, whatever has been produced since. */
@@ -61,8 +69,9 @@ export function ResetOffsets({ id, topics }: { id: string; topics: readonly stri
   const members = group?.members.length ?? 0
   const [choice, setChoice] = useState({ topic: '', partitions: '', kind: 'earliest', amount: '' })
   const { topic, kind, amount } = choice
-  const to = targetOf(kind, amount)
-  const numbers = topic === '' ? [] : choice.partitions.split(/[\s,]+/).filter(Boolean)
+  const numbers = topic === '' || /^\s*all\s*$/i.test(choice.partitions) ? [] : choice.partitions.split(/[\s,]+/).filter(Boolean)
+  const problem = numbers.every(text => /^\d+$/.test(text)) ? amountProblem(kind, amount) : 'Enter the partitions as numbers, such as 0, 2.'
+  const to = problem === null ? targetOf(kind, amount) : null
   const input = {
     group: id,
     topic: topic || undefined,
@@ -128,6 +137,7 @@ export function ResetOffsets({ id, topics }: { id: string; topics: readonly stri
           />
         )}
       </div>
+      {problem !== null && <Notice tone="danger" title={problem} />}
       {to !== null && mayChange && <Loaded query={preview}>{result => <Preview {...result} />}</Loaded>}
     </FormDialog>
   )
@@ -137,7 +147,7 @@ function Preview({ partitions: moves, effects }: Output<Route>): ReactNode {
   return (
     <div className="card">
       <p className="strip" role="status">
-        {effects && effectsText(effects)}
+        {effects && adviceText(effectsText(effects))}
       </p>
       <DataTable label="Preview" rows={moves} columns={columns} keyOf={keyOf} pageSize={6} />
     </div>

@@ -53,12 +53,14 @@ interface Reading {
   readonly enabled?: boolean
   /** Asks only once, and again after a change. */
   readonly isFixed?: boolean
+  /** What the response depends on besides the input. Another value forgets the response. */
+  readonly of?: unknown
 }
 
 export function useApi<Key extends CallKey>(key: Key, input: Input<Key>, reading: Reading = {}): UseQueryResult<Output<Key>> {
-  const { everyMs, freshMs = 0, enabled = true, isFixed = false } = reading
+  const { everyMs, freshMs = 0, enabled = true, isFixed = false, of } = reading
   return useQuery({
-    queryKey: [key, input],
+    queryKey: of === undefined ? [key, input] : [key, input, of],
     queryFn: ({ signal }) => api.call(key, input, signal),
     enabled,
     staleTime: freshMs,

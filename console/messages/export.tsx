@@ -22,7 +22,14 @@ const formats: Options = [
   ['csv', 'CSV (for spreadsheets)'],
 ]
 
-export function Export({ selection, shown }: { selection: Selection; shown: readonly TopicRecord[] }): ReactNode {
+interface ExportProps {
+  readonly selection: Selection
+  readonly shown: readonly TopicRecord[]
+  /** The search that has found `shown` has not finished. */
+  readonly isPartial?: boolean
+}
+
+export function Export({ selection, shown, isPartial = false }: ExportProps): ReactNode {
   const { source, start, position, search } = selection
   const [exported, setExported] = useState(0)
   const running = useRef<AbortController>(null)
@@ -61,12 +68,12 @@ export function Export({ selection, shown }: { selection: Selection; shown: read
 
   const from = start === 'offset' || start === 'time' ? `this ${start}` : 'the beginning'
   const scopes: Options = [
-    ['shown', `Listed messages (${count(shown.length)})`],
+    ['shown', isPartial ? `Only the ${count(shown.length)} found so far` : `Listed messages (${count(shown.length)})`],
     ['all', search ? `All matches, up to ${count(hitsMax)}` : `All messages from ${from}, up to ${count(recordsMax)}`],
   ]
   return (
     <FormDialog title="Export messages" action="Download" onlyReads onSubmit={save}>
-      <SelectField label="Messages" name="scope" options={scopes} />
+      <SelectField label="Messages" name="scope" options={scopes} defaultValue={isPartial ? 'all' : 'shown'} />
       <SelectField
         label="Format"
         name="format"

@@ -26,7 +26,7 @@ function draftOf(content: Bytes, changed = /[\r\n]/): { encoding: string; text: 
   return { encoding: 'hex', text: hexOf(bytesOf(content)) }
 }
 
-function encoded(text: string, encoding: string | undefined): Bytes {
+function encoded(text: string, encoding: string): Bytes {
   return encoding === 'null' ? null : encoding === 'hex' ? { base64: base64Of(parseHex(text)) } : text
 }
 
@@ -45,11 +45,16 @@ interface Part {
 function usePart(side: Part['side'], schema: TopicSchema | null, original: TopicRecord | undefined): Part {
   const draft = side === 'key' ? draftOf(original?.key ?? '') : draftOf(original ? original.value : '', /\r/)
   const decoded = (side === 'key' ? original?.decodedKey : original?.decodedValue)?.json
-  const [typed, setText] = useState<string>()
+  const [typed, setTyped] = useState<string>()
   const [chosen, setEncoding] = useState<string>()
   const encoding = chosen ?? (schema?.type && !original ? 'schema' : draft.encoding)
   const options: Options = schema?.type ? [['schema', 'JSON (use schema)'], ...encodings] : encodings
-  return { side, schema, text: typed ?? (encoding === 'schema' ? decoded : null) ?? draft.text, encoding, options, setText, setEncoding }
+  const text = encoding === 'null' ? '' : (typed ?? (encoding === 'schema' ? decoded : null) ?? draft.text)
+  const setText = (next: string): void => {
+    setTyped(next)
+    if (encoding === 'null') setEncoding(schema?.type ? 'schema' : 'text')
+  }
+  return { side, schema, text, encoding, options, setText, setEncoding }
 }
 
 async function contentOf({ side, schema, text, encoding }: Part, message = ''): Promise<Bytes> {
@@ -90,23 +95,34 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
   const keepsEmptyKey = original?.key === '' && key.encoding === 'text'
   const hasMessage = value.encoding === 'schema' && value.schema?.type === 'PROTOBUF'
   const [headers, setHeaders] = useState(
-    (original?.headers ?? []).map((header, id) => ({ id, name: header.key, ...draftOf(header.value) })),
+    (original?.headers ?? []).map((header, id) => ({ id, name: header.key, isCopied: true, ...draftOf(header.value) })),
   )
   const produce = async (values: Values): Promise<string> => {
-    const [texts, kinds] = [values.all('header-value'), values.all('header-encoding')]
+    // Only a copy may have a header without a name.
+    const filled = headers.filter(({ name, text, isCopied }) => isCopied || name !== '' || text !== '')
+    if (filled.some(({ name, isCopied }) => name === '' && !isCopied)) throw new Error('Enter a name for each header.')
     const record = {
       key: key.text === '' && !keepsEmptyKey ? null : await contentOf(key),
       value: await contentOf(value, hasMessage ? values.text('message') : ''),
-      headers: values.all('header-name').map((name, index) => ({ key: name, value: encoded(texts[index]!, kinds[index]) })),
+      headers: filled.map(({ name, text, encoding }) => ({ key: name, value: encoded(text, encoding) })),
       partition: values.number('partition'),
     }
     const [stored] = (await api.call('POST /topics/:topic/records', { topic: topic.name, records: [record] })).records
     return `Produced to partition ${stored!.partition} at offset ${stored!.offset}`
   }
-  const addHeader = (): void => setHeaders([...headers, { id: (headers.at(-1)?.id ?? 0) + 1, name: '', ...draftOf('') }])
+  const addHeader = (): void => setHeaders([...headers, { id: (headers.at(-1)?.id ?? 0) + 1, name: '', isCopied: false, ...draftOf('') }])
+  const changeHeader = (id: number, changes: Partial<(typeof headers)[number]>): void =>
+    setHeaders(headers.map(header => (header.id === id ? { ...header, ...changes } : header)))
   return (
     <FormDialog title={`Produce to ${topic.name}`} action="Send" isWide isBlocked={isPending} onSubmit={produce}>
-      <TextArea label="Value" name="value" rows={7} value={value.text} onChange={event => value.setText(event.target.value)} />
+      <TextArea
+        label="Value"
+        name="value"
+        rows={7}
+        placeholder={value.encoding === 'null' ? 'Null (a tombstone)' : ''}
+        value={value.text}
+        onChange={event => value.setText(event.target.value)}
+      />
       <div className="fields">
         <TextField
           label="Key"
@@ -139,9 +155,24 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
       <SchemaNotice part={key} headers={original?.headers ?? []} />
       {headers.map(({ id, name, text, encoding }) => (
         <div key={id} className="header-row">
-          <input aria-label="Header name" name="header-name" placeholder="Name" defaultValue={name} />
-          <input aria-label="Header value" name="header-value" placeholder="Value" defaultValue={text} />
-          <Select aria-label="Header format" name="header-encoding" options={encodings} defaultValue={encoding} />
+          <input
+            aria-label="Header name"
+            placeholder="Name"
+            value={name}
+            onChange={({ target }) => changeHeader(id, { name: target.value })}
+          />
+          <input
+            aria-label="Header value"
+            placeholder={encoding === 'null' ? 'Null' : 'Value'}
+            value={text}
+            onChange={({ target }) => changeHeader(id, { text: target.value, ...(encoding === 'null' && { encoding: 'text' }) })}
+          />
+          <Select
+            aria-label="Header format"
+            options={encodings}
+            value={encoding}
+            onChange={({ target }) => changeHeader(id, { encoding: target.value, ...(target.value === 'null' && { text: '' }) })}
+          />
           <button
             type="button"
             className="button icon"

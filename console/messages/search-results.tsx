@@ -69,6 +69,9 @@ export function SearchResults({ topic, selection, search }: SearchProps): ReactN
 
   const { scanned, total, undecoded, isComplete, warning } = progress
   const records = withoutDeleted(progress.records, topic).sort((a, b) => a.timestamp - b.timestamp)
+  // The search has paused for hits that are gone by now.
+  const isEmptied = records.length === 0 && progress.records.length > 0 && !isComplete
+  useEffect(() => void (isEmptied && setRunning(true)), [isEmptied])
   return (
     <>
       <div className="strip">
@@ -86,7 +89,7 @@ export function SearchResults({ topic, selection, search }: SearchProps): ReactN
             </button>
           )}
           <DialogButton label="Export" icon={Download}>
-            <Export selection={selection} shown={records} />
+            <Export selection={selection} shown={records} isPartial={!isComplete} />
           </DialogButton>
         </span>
       </div>

@@ -20,7 +20,8 @@ export interface Selection {
 export const truncate = 4096
 
 export function selectionOf(topic: string, params: URLSearchParams): Selection {
-  const text = params.get('q')
+  // A pasted text often has a space or a line break at an end.
+  const text = params.get('q')?.trim()
   const within = (['key', 'value', 'headers'] as const).find(part => part === params.get('in')) ?? 'all'
   const search: Search | null = text ? { text, in: within, matchCase: params.has('case') } : null
   const [before, after] = [params.get('before'), params.get('after')]

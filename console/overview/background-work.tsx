@@ -93,7 +93,10 @@ const backupStates: Readonly<Record<BackupStatus['state'], { readonly mark: Mark
 }
 
 function Backup({ backup: { state, startedAt, ageSeconds, intervalSeconds, target, error } }: { backup: BackupStatus }): ReactNode {
-  const { mark, advice } = backupStates[state]
+  // Brokers that only their own machine can reach are there for development.
+  const isLocal = useSession().listeners.every(({ address }) => /^(127(\.\d+){3}|localhost|\[::1\]):/.test(address))
+  const { mark: usual, advice } = backupStates[state]
+  const mark: Mark | null = state === 'unscheduled' && isLocal ? ['plain', usual![1]] : usual
   // A failure may come before the coordinator has read which backups there are.
   const none = state === 'unknown' ? 'Unknown' : state === 'failing' ? 'None known' : 'None'
   const facts = [

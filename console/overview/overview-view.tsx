@@ -3,6 +3,7 @@ import type { Finding, Overview } from '../../src/http/api/contract/cluster.ts'
 import { BrokerTable } from '../cluster/broker-table.tsx'
 import { useApi } from '../lib/api.ts'
 import { ago, bytes, count, duration, plural, sentence, sum } from '../lib/format.ts'
+import { useSession } from '../lib/session.ts'
 import { Badge, Card, Page, Stat, Stats } from '../ui/layout.tsx'
 import { Loaded, Notice } from '../ui/states.tsx'
 import { BackgroundWorkCard } from './background-work.tsx'
@@ -30,6 +31,7 @@ function graveOf(findings: readonly Finding[] = []): (Finding & { severity: 'err
 }
 
 export function OverviewView(): ReactNode {
+  const { mayCreateTopics } = useSession()
   const query = useApi('GET /overview', {}, { everyMs: 2000 })
   const doctor = useApi('GET /doctor', {}, { freshMs: DOCTOR_MS, everyMs: DOCTOR_MS, enabled: query.data !== undefined })
   const [gravest, ...others] = graveOf(doctor.data?.findings)
@@ -60,7 +62,7 @@ export function OverviewView(): ReactNode {
                 {wordsOf(gravest).advice}
               </Notice>
             )}
-            {overview.topics === 0 ? <FirstRecord /> : <Figures overview={overview} />}
+            {overview.topics === 0 && mayCreateTopics ? <FirstRecord /> : <Figures overview={overview} />}
             {overview.groups > 0 && <LargestLags />}
             <BackgroundWorkCard />
             {overview.topics > 0 && <Charts overview={overview} />}

@@ -42,19 +42,20 @@ const producer = kafka.producer()
 await producer.connect()
 await producer.send({
   topic: "${topic}",
-  messages: [{ key: "en", value: "hello" }],
+  messages: [{ key: "en", value: JSON.stringify({ hello: "kafkajs" }) }],
 })
 await producer.disconnect()`,
     },
     {
       name: 'Python',
       code: `# pip install confluent-kafka && python first.py
+import json
 from confluent_kafka import Producer
 
 producer = Producer({
 ${python.map(([name, value]) => `    ${quoted(name)}: ${quoted(value)},`).join('\n')}
 })
-producer.produce("${topic}", key="en", value="hello")
+producer.produce("${topic}", key="en", value=json.dumps({"hello": "Python"}))
 producer.flush()`,
     },
     {
@@ -70,7 +71,7 @@ public class First {
 ${java.map(([name, value]) => `    config.put(${quoted(name)}, ${quoted(value)});`).join('\n')}
     var text = new StringSerializer();
     try (var producer = new KafkaProducer<>(config, text, text)) {
-      producer.send(new ProducerRecord<>("${topic}", "en", "hello")).get();
+      producer.send(new ProducerRecord<>("${topic}", "en", ${quoted('{"hello": "Java"}')})).get();
     }
   }
 }`,

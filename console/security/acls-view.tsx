@@ -58,8 +58,8 @@ function described({ permission, principal, operation, resourceType, resourceNam
 }
 
 export function AclsView(): ReactNode {
-  const { hasAuthorizer } = useSession()
-  const create = hasAuthorizer && (
+  const { hasAuthorizer, clusterOperations } = useSession()
+  const create = hasAuthorizer && clusterOperations.includes('ALTER') && (
     <DialogButton label="Create ACLs" icon={Plus} kind="primary">
       <CreateAcls />
     </DialogButton>
@@ -127,7 +127,7 @@ function CreateAcls(): ReactNode {
     }
     const acls = values.all('operation').map(operation => ({ ...common, operation: operation as AclBinding['operation'] }))
     if (acls.length === 0) throw new Error('Choose at least one operation.')
-    await api.call('POST /acls', { acls })
+    await api.call('POST /acls', { acls, strict: true })
     return `Created ${plural(acls.length, 'ACL')}`
   }
   return (
@@ -139,14 +139,7 @@ function CreateAcls(): ReactNode {
       onSubmit={create}
     >
       <div className="fields">
-        <TextField
-          label="Principal"
-          name="principal"
-          placeholder="User:alice"
-          pattern="\s*[^\s:]+:\S.*"
-          title="For example, User:alice or User:*"
-          required
-        />
+        <TextField label="Principal" name="principal" placeholder="User:alice" required />
         <TextField label="Host" name="host" placeholder="Any address" />
         <SelectField label="Permission" name="permission" options={['ALLOW', 'DENY']} />
         <SelectField

@@ -5,6 +5,8 @@ import type { Output } from '../../src/http/api/contract/routes.ts'
 import type { QuotaEntity } from '../../src/http/api/contract/security.ts'
 import { api, useApi } from '../lib/api.ts'
 import { bytes, compact } from '../lib/format.ts'
+import { quantityOf } from '../lib/quantities.ts'
+import { useSession } from '../lib/session.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { DialogButton, FormDialog } from '../ui/dialogs.tsx'
@@ -31,6 +33,7 @@ const limits: readonly { key: keyof Quota['limits']; title: string; unit: string
   { key: 'connection_creation_rate', title: 'New connections', unit: 'per second', format: value => `${compact(value)}/s` },
 ]
 
+const isByteRate = (key: string): boolean => key.endsWith('_byte_rate')
 const partsOf = (entity: QuotaEntity): Part[] => (Object.keys(partNames) as Part[]).filter(part => entity[part] !== undefined)
 const nameOf = (entity: QuotaEntity): string =>
   partsOf(entity)
@@ -61,7 +64,7 @@ const columns: readonly Column<Quota>[] = [
 ]
 
 export function QuotasView(): ReactNode {
-  const create = (
+  const create = useSession().clusterOperations.includes('ALTER_CONFIGS') && (
     <DialogButton label="Set quota" icon={Plus} kind="primary">
       <SetQuota />
     </DialogButton>
@@ -90,9 +93,10 @@ function SetQuota({ quota }: { quota?: Quota }): ReactNode {
   const save = async (values: Values): Promise<string> => {
     const entity = quota?.entity ?? Object.fromEntries(parts.map(part => [part, values.optional(part) ?? null]))
     // An empty field removes only a limit that the form has shown.
-    const changes = offered
-      .filter(({ key }) => values.number(key) !== quota?.limits[key])
-      .map(({ key }) => [key, values.number(key) ?? null])
+    const changes = offered.flatMap(({ key }) => {
+      const limit = isByteRate(key) && values.text(key) ? quantityOf('size', values.text(key).replace(/\s*\/s$/, '')) : values.number(key)
+      return limit === quota?.limits[key] ? [] : [[key, limit ?? null]]
+    })
     if (changes.length === 0) throw new Error(quota ? 'No limits were changed.' : 'Enter at least one limit.')
     await api.call('PATCH /quotas', { entity, limits: Object.fromEntries(changes) as Quota['limits'] })
     return 'Saved the quota'
@@ -113,9 +117,7 @@ function SetQuota({ quota }: { quota?: Quota }): ReactNode {
             key={key}
             label={`${title} (${unit})`}
             name={key}
-            type="number"
-            min={0}
-            step="any"
+            {...(isByteRate(key) ? { hint: 'A size, such as 5 MB.' } : { type: 'number', min: 0, step: 'any' })}
             placeholder="No limit"
             defaultValue={quota?.limits[key]}
           />

@@ -38,7 +38,7 @@ const columns: readonly Column<Output<'GET /users'>['users'][number]>[] = [
 export function UsersView(): ReactNode {
   const query = useApi('GET /users', {})
   const matches = useFilter()
-  const create = (
+  const create = useSession().clusterOperations.includes('ALTER') && (
     <DialogButton label="Create user" icon={Plus} kind="primary">
       <SetUser />
     </DialogButton>
@@ -73,7 +73,13 @@ export function UsersView(): ReactNode {
   )
 }
 
+function useIsOwn(name: string | undefined): boolean {
+  const { principal, authentication } = useSession()
+  return authentication === 'basic' && principal === `User:${name}`
+}
+
 function SetUser({ name }: { name?: string }): ReactNode {
+  const isOwn = useIsOwn(name)
   const save = async (values: Values): Promise<string> => {
     const user = name ?? values.text('user')
     // The route would replace the password.
@@ -84,7 +90,15 @@ function SetUser({ name }: { name?: string }): ReactNode {
     return name === undefined ? `Created ${user}` : `Changed the password for ${user}`
   }
   return (
-    <FormDialog title={name === undefined ? 'Create a user' : `Change the password for ${name}`} action="Save" onSubmit={save}>
+    <FormDialog
+      title={name === undefined ? 'Create a user' : `Change the password for ${name}`}
+      description={name !== undefined && 'Clients that use the old password are disconnected.'}
+      action="Save"
+      onSubmit={save}
+    >
+      {isOwn && (
+        <Notice tone="warning" title="This is your own account. You will be signed out, and can sign in again with the new password." />
+      )}
       {name === undefined && <TextField label="Name" name="user" required />}
       <TextField label="Password" name="password" type="password" autoComplete="new-password" maxLength={1000} required />
     </FormDialog>
@@ -92,9 +106,9 @@ function SetUser({ name }: { name?: string }): ReactNode {
 }
 
 function DeleteUser({ name }: { name: string }): ReactNode {
-  const { principal, authentication, hasAuthorizer } = useSession()
+  const { hasAuthorizer } = useSession()
   const users = useApi('GET /users', {})
-  const isOwn = authentication === 'basic' && principal === `User:${name}`
+  const isOwn = useIsOwn(name)
   const isLast = (isOwn || hasAuthorizer) && users.data?.lastAdministrator === name
   const remove = async (): Promise<Outcome> => ({ title: `Deleted ${name}`, ...(await api.call('DELETE /users/:user', { user: name })) })
   return (

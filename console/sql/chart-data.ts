@@ -55,11 +55,36 @@ function positionOf(scale: Scale, value: unknown): number | null {
   return /^\d{4}-/.test(text) ? numberOf(Date.parse(/T[\d:.]+$/.test(text) ? `${text}Z` : text) / 1000) : null
 }
 
-/** Returns the points in the order of x. Rows with the same x in one line stay points of their own. */
+const [hour, day] = [3600, 86_400]
+/** Year, quarter, month, week and day in seconds, each with how much its length varies. */
+const calendarSteps = [
+  [365.25 * day, day],
+  [91.3125 * day, 3 * day],
+  [30.4375 * day, 3 * day],
+  [7 * day, hour],
+  [day, hour],
+] as const
+
+/** Returns the step of positions that rows were grouped by, such as a day. Null if they are irregular. `xs` are distinct and ascend. */
+function stepOf(xs: readonly number[], scale: Scale): number | null {
+  const distances = xs.slice(1).map((x, at) => x - xs[at]!)
+  const least = distances.reduce((a, b) => Math.min(a, b), Infinity)
+  const fits = (step: number, slack = 0): boolean =>
+    distances.every(distance => Math.abs(distance - Math.max(1, Math.round(distance / step)) * step) <= slack)
+  const own = Number.isInteger(least) ? [least] : []
+  if (scale !== 'time') return own.find(step => fits(step)) ?? null
+  return calendarSteps.find(([step, slack]) => fits(step, slack))?.[0] ?? [...own, hour, 60].find(step => fits(step)) ?? null
+}
+
+/**
+ * Returns the points in the order of x, for `linesMax` series from the one at `first`. Rows with the same x in one line stay points of
+ * their own. A line has a gap at each step for which it has no row.
+ */
 export function linesOf(
   { columns, rows }: SqlResult,
   { x, y, split }: Axes,
   linesMax: number,
+  first = 0,
 ): { xs: number[]; lines: Line[]; all: number } {
   const scale = scaleOf(columns[x]!.type)
   const points = rows.flatMap(row => {
@@ -67,17 +92,27 @@ export function linesOf(
     return at === null ? [] : [{ at, value: numberOf(row[y]), label: split === -1 ? columns[y]!.name : labelOf(row[split]) }]
   })
   const labels = [...new Set(points.map(({ label }) => label))]
-  const lines = new Map(labels.slice(0, linesMax).map(label => [label, [] as (number | null)[]]))
+  const lines = new Map(labels.slice(first, first + linesMax).map(label => [label, [] as (number | null)[]]))
+  const positions = Map.groupBy(
+    points.sort((a, b) => a.at - b.at),
+    ({ at }) => at,
+  )
+  const step = stepOf([...positions.keys()], scale)
   const xs: number[] = []
-  for (const { at, value, label } of points.sort((a, b) => a.at - b.at)) {
-    const values = lines.get(label)
-    if (values === undefined) continue
-    if (xs.at(-1) !== at || values.length === xs.length) xs.push(at)
-    values[xs.length - 1] = value
+  const add = (at: number): void => {
+    if (step !== null && at !== xs.at(-1)) for (const values of lines.values()) values[xs.length] = null
+    xs.push(at)
   }
-  return {
-    xs,
-    lines: Array.from(lines, ([label, values]) => ({ label, values: xs.map((_, at) => values[at] ?? null) })),
-    all: labels.length,
+  for (const [at, same] of positions) {
+    if (step !== null && at - (xs.at(-1) ?? at) > 1.5 * step) add(xs.at(-1)! + step)
+    const start = xs.length
+    add(at)
+    for (const [label, own] of Map.groupBy(same, point => point.label)) {
+      const values = lines.get(label)
+      if (values === undefined) continue
+      while (xs.length < start + own.length) add(at)
+      for (const [rank, { value }] of own.entries()) values[start + rank] = value
+    }
   }
+  return { xs, lines: Array.from(lines, ([label, values]) => ({ label, values: xs.map((_, at) => values[at]) })), all: labels.length }
 }

@@ -3,10 +3,11 @@ import { useState } from 'react'
 import type { ReactNode } from 'react'
 import { ApiError } from '../../src/http/api/contract/api-error.ts'
 import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
+import { sentence } from '../lib/format.ts'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { Checkbox, SelectField, TextArea } from '../ui/fields.tsx'
 import type { Options, Values } from '../ui/fields.tsx'
-import { Failure } from '../ui/states.tsx'
+import { Failure, Notice } from '../ui/states.tsx'
 import type { Outcome } from '../ui/toasts.tsx'
 import { Refusal } from './refusal.tsx'
 
@@ -27,6 +28,8 @@ type Consents = { readonly [Name in (typeof consents)[number]['name']]?: boolean
 export interface Query extends Omit<Consents, 'asStates'> {
   readonly skipFiltered?: false
   readonly sql: string
+  /** The query that the user has seen as the topic's present one. */
+  readonly replaces?: string
   readonly onError: DerivedTopic['onError']
 }
 
@@ -45,6 +48,7 @@ export function QueryDialog({ first, onSubmit, children, ...dialog }: QueryDialo
   const failure = (error: Error, dismiss: () => void): ReactNode => {
     if (!(error instanceof ApiError)) return <Failure error={error} />
     const apply = (changes: Partial<Query>): void => (change(changes), dismiss())
+    if (error.code === 'QUERY_CHANGED') return <Conflict error={error} apply={apply} />
     const offered = consents.filter(({ codes }) => codes.some(code => code === error.code))
     const others = offered.map(({ name, label }) => ({ label, onChoose: () => apply({ [name]: true }) }))
     return <Refusal error={error} onApply={sql => apply({ sql })} others={others} />
@@ -71,4 +75,19 @@ export function QueryDialog({ first, onSubmit, children, ...dialog }: QueryDialo
       )}
     </FormDialog>
   )
+}
+
+function Conflict({ error, apply }: { error: ApiError; apply: (changes: Partial<Query>) => void }): ReactNode {
+  const { sql } = error.suggestions[0]!
+  const choices = (
+    <>
+      <button type="button" className="button" onClick={() => apply({ sql, replaces: sql })}>
+        Edit this query instead
+      </button>
+      <button type="button" className="button" onClick={() => apply({ replaces: sql })}>
+        Keep my query
+      </button>
+    </>
+  )
+  return <Notice tone="danger" title={`${sentence(error.message)} It is now:`} details={sql} choices={choices} />
 }

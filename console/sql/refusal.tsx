@@ -1,8 +1,9 @@
 /** Why the broker has refused a query, with a button for each way out. */
+import { Fragment } from 'react'
 import type { ReactNode } from 'react'
 import type { ApiError } from '../../src/http/api/contract/api-error.ts'
-import { sentence } from '../lib/format.ts'
 import { adviceText, warningText } from '../lib/wording.ts'
+import { SourceLink } from '../ui/source-link.tsx'
 import { Notice } from '../ui/states.tsx'
 
 interface WayOut {
@@ -17,11 +18,11 @@ interface RefusalProps {
   readonly others: readonly WayOut[]
 }
 
-export function Refusal({ error: { code, message, hint = '', suggestions }, onApply, others }: RefusalProps): ReactNode {
+export function Refusal({ error: { code, message, hint = '', suggestions, records }, onApply, others }: RefusalProps): ReactNode {
   const [first = '', ...lines] = message.split('\n')
   // Each line of an incomplete result is a finding. In other errors, DuckDB quotes the statement, with a mark below the fault.
   const isIncomplete = code === 'INCOMPLETE'
-  const title = isIncomplete ? 'The result would be incomplete.' : sentence(first)
+  const title = isIncomplete ? 'The result would be incomplete.' : warningText(first)
   const details = isIncomplete ? '' : lines.join('\n').replace(/^\n+/, '')
   const ways = [...suggestions.map(({ label, sql }) => ({ label, onChoose: () => onApply(sql) })), ...others]
   const choices = ways.map(({ label, onChoose }, at) => (
@@ -32,6 +33,12 @@ export function Refusal({ error: { code, message, hint = '', suggestions }, onAp
   return (
     <Notice tone="danger" title={title} details={details} choices={choices}>
       {isIncomplete ? [first, ...lines].map(warningText).join(' ') : adviceText(hint)}
+      {records.map((record, at) => (
+        <Fragment key={at}>
+          {' '}
+          <SourceLink record={record} />.
+        </Fragment>
+      ))}
     </Notice>
   )
 }

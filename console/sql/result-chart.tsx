@@ -7,6 +7,7 @@ import type { SqlResult } from '../../src/http/api/contract/sql.ts'
 import { compact, count } from '../lib/format.ts'
 import { Legend, colors, usePlot } from '../ui/chart.tsx'
 import type { PlotStyle } from '../ui/chart.tsx'
+import { Pager } from '../ui/data-table.tsx'
 import { SelectField } from '../ui/fields.tsx'
 import { Empty, Notice } from '../ui/states.tsx'
 import { firstAxes, hasRepeats, labelOf, linesOf, numberOf, scaleOf } from './chart-data.ts'
@@ -16,9 +17,21 @@ const barsMax = 50
 const digits = new Intl.NumberFormat('en-US', { maximumFractionDigits: 2, maximumSignificantDigits: 4, roundingPriority: 'morePrecision' })
 const figure = (value: number | null): string => (value === null ? '–' : digits.format(value))
 
-export function ResultChart({ result }: { result: SqlResult }): ReactNode {
+/** Axes that the user has chosen. They apply to every result with the same columns. */
+export interface ChosenAxes extends Axes {
+  readonly columns: string
+}
+
+export interface ChartProps {
+  readonly result: SqlResult
+  readonly chosen: ChosenAxes | null
+  readonly onChoose: (axes: ChosenAxes) => void
+}
+
+export function ResultChart({ result, chosen, onChoose }: ChartProps): ReactNode {
   const { columns } = result
-  const [axes, setAxes] = useState(() => firstAxes(result))
+  const signature = JSON.stringify(columns)
+  const axes = useMemo(() => (chosen?.columns === signature ? chosen : firstAxes(result)), [result, chosen, signature])
   const isAmbiguous = useMemo(() => axes !== null && hasRepeats(result, axes), [result, axes])
   if (axes === null) {
     return (
@@ -34,7 +47,7 @@ export function ResultChart({ result }: { result: SqlResult }): ReactNode {
       label={label}
       options={options}
       value={axes[axis]}
-      onChange={({ target }) => setAxes({ ...axes, [axis]: Number(target.value) })}
+      onChange={({ target }) => onChoose({ ...axes, columns: signature, [axis]: Number(target.value) })}
     />
   )
   const numeric = all.filter((_, at) => scaleOf(columns[at]!.type) === 'number')
@@ -53,7 +66,7 @@ export function ResultChart({ result }: { result: SqlResult }): ReactNode {
           Choose a column under “Split by”, or aggregate the rows with <code>GROUP BY</code>.
         </Notice>
       )}
-      {hasBars ? <Bars result={result} axes={axes} /> : <Lines result={result} axes={axes} />}
+      {hasBars ? <Bars result={result} axes={axes} /> : <Lines key={`${axes.x} ${axes.split}`} result={result} axes={axes} />}
     </div>
   )
 }
@@ -109,7 +122,8 @@ const overTime: PlotStyle = {
 }
 
 function Lines({ result, axes }: { result: SqlResult; axes: Axes }): ReactNode {
-  const { xs, lines, all } = useMemo(() => linesOf(result, axes, colors.length), [result, axes])
+  const [first, setFirst] = useState(0)
+  const { xs, lines, all } = useMemo(() => linesOf(result, axes, colors.length, first), [result, axes, first])
   const isTime = scaleOf(result.columns[axes.x]!.type) === 'time'
   const { frame, pointed } = usePlot(isTime ? overTime : overNumbers, xs, lines)
   const x = xs.at(pointed ?? -1)
@@ -120,7 +134,14 @@ function Lines({ result, axes }: { result: SqlResult; axes: Axes }): ReactNode {
         <Legend lines={lines} at={pointed} format={figure} />
       </div>
       <div ref={frame} className="plot" aria-hidden="true" />
-      {all > lines.length && <p className="strip muted">{`Showing the first ${lines.length} of ${count(all)} series.`}</p>}
+      {all > lines.length && (
+        <Pager
+          previous={first > 0 && (() => setFirst(first - colors.length))}
+          next={first + lines.length < all && (() => setFirst(first + colors.length))}
+        >
+          Series {count(first + 1)}–{count(first + lines.length)} of {count(all)}
+        </Pager>
+      )}
     </>
   )
 }

@@ -5,16 +5,23 @@ import type { ReactNode } from 'react'
 import { csvOf } from '../../src/http/api/contract/sql-text.ts'
 import type { SqlResult } from '../../src/http/api/contract/sql.ts'
 import { download } from '../lib/bytes.ts'
-import { ago, bytes, duration, plural } from '../lib/format.ts'
+import { ago, bytes, dateTime, duration, plural } from '../lib/format.ts'
 import { setParams } from '../lib/router.ts'
 import { warningText } from '../lib/wording.ts'
 import { Card } from '../ui/layout.tsx'
 import { Empty, Notice } from '../ui/states.tsx'
 import { ResultChart } from './result-chart.tsx'
+import type { ChartProps } from './result-chart.tsx'
 import { ResultTable, uniqueNames } from './result-table.tsx'
 
+interface ResultProps extends ChartProps {
+  readonly isChart: boolean
+  /** The start of the time range with which the query has run, in Unix milliseconds. */
+  readonly sinceMs: number | undefined
+}
+
 /** Typing in the editor does not render it again. */
-export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: boolean }): ReactNode => {
+export const Result = memo(({ result, isChart, sinceMs, ...axes }: ResultProps): ReactNode => {
   const { rows, truncated, tables, warnings, elapsedMs } = result
   const actions = rows.length > 0 && (
     <>
@@ -36,6 +43,7 @@ export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: b
   )
   const note = (
     <>
+      {sinceMs !== undefined && `Only records whose Kafka timestamp is ${dateTime(sinceMs)} (your time) or later · `}
       Took {duration(elapsedMs)}
       {tables.map(table => (
         <Fragment key={table.name}>
@@ -59,7 +67,7 @@ export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: b
         <Notice key={warning} tone="warning" title={warningText(warning)} />
       ))}
       {rows.length === 0 && <Empty icon={SearchX} title="The query returned no rows" />}
-      {rows.length > 0 && (isChart ? <ResultChart result={result} /> : <ResultTable result={result} />)}
+      {rows.length > 0 && (isChart ? <ResultChart result={result} {...axes} /> : <ResultTable result={result} />)}
     </Card>
   )
 })

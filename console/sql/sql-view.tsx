@@ -1,6 +1,6 @@
 /** The editor with its result. The URL has the statement, but opening it runs nothing. */
 import { useMutation, useQueries } from '@tanstack/react-query'
-import { Layers, Play, Save, Square, SquareTerminal } from 'lucide-react'
+import { Play, Save, Square, SquareTerminal } from 'lucide-react'
 import { useEffect, useMemo, useRef, useState } from 'react'
 import type { ReactNode } from 'react'
 import { ApiError } from '../../src/http/api/contract/api-error.ts'
@@ -8,6 +8,7 @@ import { api, isPassing, queries, useApi } from '../lib/api.ts'
 import { sentence } from '../lib/format.ts'
 import { setParams, useRoute } from '../lib/router.ts'
 import { useSession } from '../lib/session.ts'
+import { NoTopics } from '../topics/no-topics.tsx'
 import { DialogButton } from '../ui/dialogs.tsx'
 import { Select } from '../ui/fields.tsx'
 import { Card, Page } from '../ui/layout.tsx'
@@ -19,6 +20,7 @@ import { examplesFor, firstQuery, topLevelNames } from './examples.ts'
 import { RecentQueries, useRecent } from './recent.tsx'
 import { Refusal } from './refusal.tsx'
 import { Result } from './result.tsx'
+import type { ChosenAxes } from './result-chart.tsx'
 import { SaveAsTopic } from './save-as-topic.tsx'
 import { SaveAsView } from './save-as-view.tsx'
 
@@ -37,6 +39,14 @@ const limits = [
 /** Browsers limit how often a page may change its URL. */
 const urlDelayMs = 400
 const describedMax = 8
+
+interface Run {
+  readonly statement: string
+  readonly allowIncomplete: boolean
+  readonly sinceMs: number | undefined
+  /** The labels of the time range and the limit. */
+  readonly scope: string
+}
 
 export function SqlView(): ReactNode {
   const { mayReadRecords, hint } = useSession()
@@ -69,20 +79,18 @@ function Opening({ topics }: { topics: readonly string[] }): ReactNode {
 function Workbench({ topics, first }: { topics: readonly string[]; first: string }): ReactNode {
   const { params } = useRoute()
   const [since, range, ageMs] = ages.find(([value]) => value === params.get('since')) ?? ages[0]
-  const [limit, , rows] = limits.find(([value]) => value === params.get('limit')) ?? limits[0]
+  const [limit, extent, rows] = limits.find(([value]) => value === params.get('limit')) ?? limits[0]
   const area = useRef<HTMLTextAreaElement>(null)
   const running = useRef<AbortController>(null)
   const recent = useRecent()
+  const [axes, setAxes] = useState<ChosenAxes | null>(null)
+  const scope = `${range}, ${extent.toLowerCase()}`
   const query = useMutation({
     gcTime: 0,
-    mutationFn({ statement, allowIncomplete }: { statement: string; allowIncomplete: boolean }) {
+    mutationFn({ statement, allowIncomplete, sinceMs }: Run) {
       running.current?.abort()
       running.current = new AbortController()
-      return api.call(
-        'POST /sql',
-        { sql: statement, limit: rows, since: ageMs === 0 ? undefined : Date.now() - ageMs, allowIncomplete },
-        running.current.signal,
-      )
+      return api.call('POST /sql', { sql: statement, limit: rows, since: sinceMs, allowIncomplete }, running.current.signal)
     },
     // The query has flushed its topics, which may have added columns.
     onSuccess: () => void queries.invalidateQueries({ queryKey: ['SQL fields'] }),
@@ -98,7 +106,10 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
   const run = (statement = sql, allowIncomplete = false): void => {
     if (statement.trim() === '') return area.current?.focus()
     save(statement)
-    query.mutate({ statement, allowIncomplete }, { onSuccess: () => recent.add(statement) })
+    query.mutate(
+      { statement, allowIncomplete, sinceMs: ageMs === 0 ? undefined : Date.now() - ageMs, scope },
+      { onSuccess: () => recent.add(statement) },
+    )
   }
   return (
     <>
@@ -111,6 +122,7 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
             </button>
             <Select
               aria-label="Since"
+              title="Selects records by their Kafka timestamp, and not by a field of the message"
               options={ages.map(([value, label]) => [value, label])}
               value={since}
               onChange={({ target }) => setParams({ since: target.value })}
@@ -148,7 +160,26 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
         </Card>
       )}
       {query.isError && <QueryFailure error={query.error} run={(...given) => (run(...given), area.current?.focus())} />}
-      {query.isSuccess && <Result result={query.data} isChart={params.get('view') === 'chart'} />}
+      {query.isSuccess && query.variables.scope !== scope && (
+        <Notice
+          tone="warning"
+          title={`This result is still for “${query.variables.scope}”.`}
+          action={
+            <button type="button" className="button" onClick={() => run()}>
+              Run again
+            </button>
+          }
+        />
+      )}
+      {query.isSuccess && (
+        <Result
+          result={query.data}
+          isChart={params.get('view') === 'chart'}
+          sinceMs={query.variables.sinceMs}
+          chosen={axes}
+          onChoose={setAxes}
+        />
+      )}
       <RecentQueries recent={recent} onOpen={statement => (save(statement), area.current?.focus())} />
     </>
   )
@@ -216,9 +247,7 @@ function Start({ topic, names, onChoose }: { topic: string | undefined; names: N
   if (topic === undefined) {
     return (
       <Card>
-        <Empty icon={Layers} title="There are no topics to query" action={<a href="#/">Send your first record</a>}>
-          Every topic that you are authorized to read can be queried as a table.
-        </Empty>
+        <NoTopics title="There are no topics to query">Every topic that you are authorized to read can be queried as a table.</NoTopics>
       </Card>
     )
   }

@@ -4,6 +4,7 @@ import type { ConfigEntry } from '../../src/http/api/contract/topics.ts'
 import { ConfigValue, Documented } from '../cluster/brokers-view.tsx'
 import { api, useApi } from '../lib/api.ts'
 import { bytes, duration } from '../lib/format.ts'
+import { configValue, exampleOf, mayBeUnlimited, quantityIn } from '../lib/quantities.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { DialogButton, FormDialog } from '../ui/dialogs.tsx'
@@ -65,14 +66,19 @@ export function ConfigsTab({ topic }: { topic: string }): ReactNode {
 }
 
 function inUnits({ name, value }: ConfigEntry): string | null {
-  if (!/^\d{4,15}$/.test(value ?? '')) return null
-  return name.endsWith('.ms') ? duration(Number(value)) : name.endsWith('.bytes') ? bytes(Number(value)) : null
+  const kind = quantityIn(name)
+  return kind !== null && /^\d{4,15}$/.test(value ?? '') ? { duration, size: bytes }[kind](Number(value)) : null
 }
 
 function ChangeConfig({ topic, config, restores }: { topic: string; config: ConfigEntry; restores: boolean }): ReactNode {
   const mayDelete = /retention\.|cleanup\.policy|compaction\.lag/.test(config.name)
+  const kind = quantityIn(config.name)
+  const hint = kind && `Enter ${exampleOf(kind)}${mayBeUnlimited(config.name) ? ', or “unlimited”' : ''}.`
   const save = async (values: Values): Promise<string> => {
-    await api.call('PATCH /topics/:topic/configs', { topic, configs: { [config.name]: restores ? null : values.text('value') } })
+    await api.call('PATCH /topics/:topic/configs', {
+      topic,
+      configs: { [config.name]: restores ? null : configValue(config.name, values.text('value')) },
+    })
     return `Changed ${config.name}`
   }
   return (
@@ -84,7 +90,7 @@ function ChangeConfig({ topic, config, restores }: { topic: string; config: Conf
       confirmation={mayDelete ? topic : undefined}
       onSubmit={save}
     >
-      {!restores && <TextField label="Value" name="value" className="mono" defaultValue={config.value ?? ''} />}
+      {!restores && <TextField label="Value" name="value" hint={hint} className="mono" defaultValue={config.value ?? ''} />}
       {mayDelete && (
         <Notice tone="warning" title="This change can delete records.">
           Records that the new value no longer retains are deleted from both the topic and its table.

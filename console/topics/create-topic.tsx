@@ -1,5 +1,6 @@
 import type { ComponentProps, ReactNode } from 'react'
 import { api } from '../lib/api.ts'
+import { configValue } from '../lib/quantities.ts'
 import { navigate } from '../lib/router.ts'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { SelectField, TextArea, TextField } from '../ui/fields.tsx'
@@ -42,7 +43,8 @@ function configsOf(text: string): (readonly [string, string])[] {
   return lines.map(line => {
     const at = line.indexOf('=')
     if (at < 1) throw new Error(`"${line}" is not a valid config. Enter one name=value pair per line.`)
-    return [line.slice(0, at).trim(), line.slice(at + 1).trim()]
+    const name = line.slice(0, at).trim()
+    return [name, configValue(name, line.slice(at + 1).trim())]
   })
 }
 
@@ -61,7 +63,13 @@ export function CreateTopic(): ReactNode {
         <SelectField label="Retention" name="retention.ms" options={retentions} />
         <SelectField label="Cleanup policy" name="cleanup.policy" options={policies} />
       </div>
-      <TextArea label="Additional configs" name="configs" rows={2} placeholder="name=value" />
+      <TextArea
+        label="Additional configs"
+        name="configs"
+        rows={2}
+        placeholder="retention.bytes=10 GB"
+        hint="One name=value pair per line."
+      />
     </FormDialog>
   )
 }

@@ -1,5 +1,6 @@
 /** The deleted topics that are kept. It shows nothing if there are none. */
 import { Trash2, Undo2 } from 'lucide-react'
+import { useState } from 'react'
 import type { ReactNode } from 'react'
 import type { DeletedTopic } from '../../src/http/api/contract/topics.ts'
 import { api, useApi } from '../lib/api.ts'
@@ -7,10 +8,10 @@ import { ago, count, dateTime } from '../lib/format.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { DialogButton, FormDialog } from '../ui/dialogs.tsx'
-import { TextField } from '../ui/fields.tsx'
-import type { Values } from '../ui/fields.tsx'
 import { Card } from '../ui/layout.tsx'
+import { Notice } from '../ui/states.tsx'
 import type { Outcome } from '../ui/toasts.tsx'
+import { TopicNameField } from './create-topic.tsx'
 
 const columns: Column<DeletedTopic>[] = [
   { title: 'Name', cell: ({ name }) => name },
@@ -45,14 +46,31 @@ export function DeletedTopics(): ReactNode {
 }
 
 function Undelete({ topic: { name, id } }: { topic: DeletedTopic }): ReactNode {
-  const undelete = async (values: Values): Promise<Outcome> => {
-    const back = await api.call('POST /deleted-topics/:topic/undelete', { topic: name, id, as: values.text('name') })
+  const [wanted, setWanted] = useState(name)
+  const namesake = useApi('GET /topics/:topic', { topic: name }, { everyMs: 3000, of: id })
+  const isTaken = wanted === name && namesake.isSuccess
+  const replaceEmpty = isTaken && namesake.data.partitions.every(({ endOffset }) => endOffset === 0)
+  const undelete = async (): Promise<Outcome> => {
+    const back = await api.call('POST /deleted-topics/:topic/undelete', { topic: name, id, as: wanted, replaceEmpty })
     return { title: `Undeleted ${back.name}`, warnings: back.warnings }
   }
   const description = 'Restores the topic with its records, table, configs and group offsets.'
   return (
-    <FormDialog title="Undelete topic" description={description} action="Undelete" onSubmit={undelete}>
-      <TextField label="Name" name="name" defaultValue={name} required />
+    <FormDialog
+      title="Undelete topic"
+      description={description}
+      action={replaceEmpty ? 'Replace and undelete' : 'Undelete'}
+      isBlocked={!namesake.isFetched || (isTaken && !replaceEmpty)}
+      onSubmit={undelete}
+    >
+      <TopicNameField label="Name" value={wanted} onChange={({ target }) => setWanted(target.value)} />
+      {isTaken && (
+        <Notice tone="warning" title={`A new topic has the name ${name}, and ${replaceEmpty ? 'is still empty' : 'is in use'}.`}>
+          {replaceEmpty
+            ? 'It will be replaced. Consumers that are running may read the restored records again.'
+            : 'Choose another name for the restored topic.'}
+        </Notice>
+      )}
     </FormDialog>
   )
 }

@@ -2,11 +2,10 @@
 import { Fragment } from 'react'
 import type { ReactNode } from 'react'
 import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
-import { recordText } from '../../src/http/api/contract/failed-record.ts'
-import type { SourceRecord } from '../../src/http/api/contract/failed-record.ts'
 import { count, plural } from '../lib/format.ts'
 import { href } from '../lib/router.ts'
 import { warningText } from '../lib/wording.ts'
+import { SourceLink } from '../ui/source-link.tsx'
 import { Notice } from '../ui/states.tsx'
 import { DerivationChanges } from './derivation-changes.tsx'
 
@@ -40,9 +39,4 @@ export function Derivation({ derived }: { derived: DerivedTopic }): ReactNode {
       {failed !== null && failed > 0 && <a href={href(['topics', name, 'failures'])}>{plural(failed, 'failed record')}</a>}
     </Notice>
   )
-}
-
-export function SourceLink({ record }: { record: SourceRecord }): ReactNode {
-  const { source, partition, offset } = record
-  return <a href={href(['topics', source, 'messages'], { partition, offset })}>View the {recordText(record)}</a>
 }

@@ -9,8 +9,8 @@ import { href } from '../lib/router.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { Card } from '../ui/layout.tsx'
+import { SourceLink } from '../ui/source-link.tsx'
 import { Empty, Loaded } from '../ui/states.tsx'
-import { SourceLink } from './derivation.tsx'
 
 const columns: readonly Column<DerivedFailure>[] = [
   {

@@ -51,6 +51,8 @@ export function DeleteRecords({ topic }: { topic: TopicDetail }): ReactNode {
 export function DeleteTopic({ topic }: { topic: TopicDetail }): ReactNode {
   const isAttached = useApi('GET /topics/:topic/table', { topic: topic.name }).data?.isAttached
   const derived = useApi('GET /derived-topics', {})
+  const creators = useApi('GET /topics/:topic/auto-creators', { topic: topic.name }, { everyMs: 3000 })
+  const clients = creators.data?.clients.map(({ clientId, host }) => `${clientId || '(no client id)'} at ${host}`) ?? []
   const readers = derived.data?.topics.filter(({ sources }) => sources.some(({ name }) => name === topic.name)) ?? []
   const remove = async (): Promise<string> => {
     await api.call('DELETE /topics/:topic', { topic: topic.name })
@@ -67,9 +69,14 @@ export function DeleteTopic({ topic }: { topic: TopicDetail }): ReactNode {
       action="Delete topic"
       confirmation={topic.name}
       isDestructive
-      isBlocked={derived.isPending}
+      isBlocked={derived.isPending || creators.isPending}
       onSubmit={remove}
     >
+      {clients.length > 0 && (
+        <Notice tone="warning" title="These clients would create the topic again, empty:" details={clients.join('\n')}>
+          Stop them first, or turn off automatic topic creation in them (<code>allowAutoTopicCreation: false</code> in kafkajs).
+        </Notice>
+      )}
       {readers.length > 0 && (
         <Notice tone="warning" title={`These derived topics read it, and will stop: ${readers.map(({ name }) => name).join(', ')}.`}>
           They keep their records. To run them again, undelete this topic or edit their queries.

@@ -1,25 +1,27 @@
-import { Layers, Link2, Plus, Table2 } from 'lucide-react'
+import { Link2, Plus, Table2 } from 'lucide-react'
 import type { ReactNode } from 'react'
 import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
 import type { TopicSummary } from '../../src/http/api/contract/topics.ts'
 import { useApi } from '../lib/api.ts'
 import { bytes, compact, count, duration, plural } from '../lib/format.ts'
 import { href, useRoute } from '../lib/router.ts'
+import { useSession } from '../lib/session.ts'
 import { AttachTable } from '../table/attach-table.tsx'
 import { PagedTable, usePaged } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { DialogButton } from '../ui/dialogs.tsx'
 import { Filter, ParamCheckbox, useFilter } from '../ui/fields.tsx'
 import { Badge, Card, Page } from '../ui/layout.tsx'
-import { Empty, Failure, Loaded } from '../ui/states.tsx'
+import { Failure, Loaded } from '../ui/states.tsx'
 import { CreateTopic } from './create-topic.tsx'
 import { DeletedTopics } from './deleted-topics.tsx'
+import { NoTopics } from './no-topics.tsx'
 import { useFigures } from './use-figures.ts'
 import type { Figures } from './use-figures.ts'
 
 export function TopicsView(): ReactNode {
   const query = useApi('GET /topics', {}, { everyMs: 10_000 })
-  const actions = (
+  const actions = useSession().mayCreateTopics && (
     <>
       <DialogButton label="Attach table" icon={Link2}>
         <AttachTable />
@@ -52,11 +54,7 @@ function TopicList({ topics }: { topics: readonly TopicSummary[] }): ReactNode {
   const derived = useApi('GET /derived-topics', {}, { everyMs: 10_000, enabled: hasDerived })
   const columns = columnsWith(figures.data, new Map(derived.data?.topics.map(({ name, state }) => [name, state])))
   const paged = usePaged({ rows, columns, isInUrl: true })
-  const none = (
-    <Empty icon={Layers} title="No topics yet" action={<a href="#/">Send your first record</a>}>
-      Create one here, or produce to a new topic from any Kafka client.
-    </Empty>
-  )
+  const none = <NoTopics title="No topics yet">Create one here, or produce to a new topic from any Kafka client.</NoTopics>
   return (
     <>
       <div className="toolbar">

@@ -4,18 +4,32 @@ import type { ReactNode, RefObject } from 'react'
 import UPlot from 'uplot'
 
 /** These have enough contrast in both themes. */
-export const colors = ['#139a85', '#c9821c', '#4f83e0', '#d0568c', '#9268d8', '#7d8f2a']
+export const colors = [
+  '#139a85',
+  '#c9821c',
+  '#4f83e0',
+  '#d0568c',
+  '#9268d8',
+  '#7d8f2a',
+  '#d9503f',
+  '#2b9cc4',
+  '#9c6f4e',
+  '#3fa34d',
+  '#c257cf',
+  '#7b8794',
+]
 const grid = { stroke: 'rgba(128, 140, 136, 0.16)', width: 1 }
 
 export interface Line {
   readonly label: string
-  readonly values: readonly (number | null)[]
+  /** Null is a gap. Undefined is a position that only other lines have. */
+  readonly values: readonly (number | null | undefined)[]
 }
 
 export interface PlotStyle extends Pick<UPlot.Options, 'height' | 'scales' | 'tzDate'> {
   readonly x: UPlot.Axis
   readonly y: UPlot.Axis
-  /** Whether values are marked where there is room, and joined across gaps. Otherwise the area below them is filled, and a gap stays empty. */
+  /** Whether values are marked where there is room. Otherwise the area below them is filled. */
   readonly hasPoints?: boolean
 }
 
@@ -36,7 +50,7 @@ export function usePlot(
     const axis = { stroke: () => getComputedStyle(element).color, font: '11px Figtree, sans-serif', ticks: { show: false } }
     const marks = (stroke: string): UPlot.Series =>
       hasPoints
-        ? { spanGaps: true, points: { fill: stroke } }
+        ? { points: { fill: stroke, filter: (plot, series, hasRoom) => (hasRoom ? null : isolatedValues(plot, series)) } }
         : { fill: `${stroke}18`, points: { show: false, filter: isolatedValues, size: 4, fill: stroke } }
     const options: UPlot.Options = {
       ...given,
@@ -68,8 +82,10 @@ export function usePlot(
 
 /** Returns the indexes of the values between two gaps, which no line would show. */
 function isolatedValues({ data }: UPlot, series: number): number[] {
-  const has = (at: number): boolean => typeof data[series]![at] === 'number'
-  return Array.from(data[0], (_, at) => at).filter(at => has(at) && !has(at - 1) && !has(at + 1))
+  const values = data[series]!
+  const own = Array.from(data[0], (_, at) => at).filter(at => values[at] !== undefined)
+  const has = (at: number | undefined): boolean => at !== undefined && values[at] !== null
+  return own.filter((at, rank) => has(at) && !has(own[rank - 1]) && !has(own[rank + 1]))
 }
 
 type Format = (value: number | null) => string

@@ -5,7 +5,7 @@ import type { LucideIcon } from 'lucide-react'
 import type { ReactNode } from 'react'
 import { ApiError } from '../../src/http/api/contract/api-error.ts'
 import { hasStatus, isPassing } from '../lib/api.ts'
-import { sentence } from '../lib/format.ts'
+import { adviceText, warningText } from '../lib/wording.ts'
 
 const icons = { plain: Info, warning: TriangleAlert, danger: CircleAlert }
 
@@ -40,13 +40,15 @@ export function Failure({ error, retry }: { error: Error; retry?: () => unknown 
   // That is how `fetch` fails.
   const isUnreachable = error instanceof TypeError
   const hint =
-    error instanceof ApiError ? error.hint : isUnreachable && 'Check that it is running, and that it is reachable at this address.'
+    error instanceof ApiError
+      ? adviceText(error.hint ?? '')
+      : isUnreachable && 'Check that it is running, and that it is reachable at this address.'
   const action = retry && isPassing(error) && (
     <button type="button" className="button" onClick={() => void retry()}>
       Try again
     </button>
   )
-  const title = isUnreachable ? 'The broker is not responding.' : sentence(error.message)
+  const title = isUnreachable ? 'The broker is not responding.' : warningText(error.message)
   return (
     <Notice tone={hasStatus(error, 403) ? 'warning' : 'danger'} title={title} action={action}>
       {hint}

@@ -22,6 +22,7 @@ interface Options {
   readonly deleted?: boolean
   readonly purge?: boolean
   readonly as?: string
+  readonly replaceEmpty?: boolean
   readonly id?: string
 }
 
@@ -82,6 +83,7 @@ export function topics(command: Command, cli: Cli): void {
   onBroker(
     sub('undelete <topic>', 'restore a deleted topic with its table, configs and consumer group offsets')
       .option('--as <name>', 'restore the topic under this name')
+      .option('--replace-empty', 'replace a topic of that name that has never had a record')
       .option(...id),
     cli,
     undelete,
@@ -245,8 +247,8 @@ async function deleteForGood(api: Session['api'], topic: string, id: string): Pr
   return (await api.call('DELETE /deleted-topics/:topic', { topic, id })).warnings ?? []
 }
 
-async function undelete({ api, terminal, show }: Session, { as, id }: Options, topic: string): Promise<void> {
-  const result = await api.call('POST /deleted-topics/:topic/undelete', { topic, as, id })
+async function undelete({ api, terminal, show }: Session, { as, id, replaceEmpty }: Options, topic: string): Promise<void> {
+  const result = await api.call('POST /deleted-topics/:topic/undelete', { topic, as, id, replaceEmpty })
   show(result, () => terminal.line(`Undeleted the topic ${topic}${result.name === topic ? '' : ` as ${result.name}`}.`))
   for (const warning of result.warnings) terminal.note(warning)
 }

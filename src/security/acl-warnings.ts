@@ -52,13 +52,17 @@ export function warnOfIdleAcls(all: AclEntries, log: Pick<Logger, 'warn'>): void
 
 /** Returns why the ACL is a denial that would protect nothing, with the remedy. Null for all other ACLs. */
 export function idleDenial(acl: Acl): string | null {
-  if (acl.permission !== 'DENY') return null
+  return acl.permission === 'DENY' ? idleAcl(acl) : null
+}
+
+/** As `idleDenial`, also for an ACL that would allow nothing. */
+export function idleAcl(acl: Acl): string | null {
   const reason = !isUser(acl.principal)
     ? 'the principal of every client begins with User:'
     : canMatch(acl.host)
       ? doubtOf(acl)
       : 'the host must be *, an IP address or a network'
-  return reason === null ? null : `"${aclText(acl).slice(0, textLengthMax)}" would deny nothing: ${reason}`
+  return reason === null ? null : `"${aclText(acl).slice(0, textLengthMax)}" would ${acl.permission.toLowerCase()} nothing: ${reason}`
 }
 
 /** Returns warnings for the first ACLs in which a list or a star is taken literally. */

@@ -16,6 +16,7 @@ import type { Suggestion } from './errors.ts'
 import { hasTypedRows, topicViewOf } from './fields/topic-view.ts'
 import type { FieldServices, TopicView } from './fields/topic-view.ts'
 import { wholeAnswerTo } from './fields/whole-answer.ts'
+import type { WholeAnswer } from './fields/whole-answer.ts'
 import { SHOW_TABLES, defineSchemaView, isSchemaView } from './information-schema.ts'
 import type { Catalog } from './information-schema.ts'
 import type { Job } from './job.ts'
@@ -75,6 +76,8 @@ export interface Answer {
   /** What the result is known to lack, each with its remedy. */
   readonly lacks: string[]
   readonly suggestions: readonly Suggestion[]
+  /** Where the lacks were met. */
+  readonly sightings: WholeAnswer['sightings']
   /** Whether a running backfill or upsert may remove some of the lacks. */
   readonly mayPass: boolean
 }
@@ -212,6 +215,7 @@ async function answer(job: Job, query: Query, { inspection, names, sources, topi
     warnings,
     lacks: [...passing, ...lacks],
     suggestions: checked.suggestions,
+    sightings: checked.sightings,
     mayPass: checked.mayPass || passing.length > 0,
   }
 }

@@ -15,7 +15,7 @@ import type { PurgeParts } from './full-store.ts'
 import { isInternalTopic, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { errorOf, topicError } from './topic-outcome.ts'
 import type { TopicError, TopicOutcome } from './topic-outcome.ts'
-import { nameTaken } from './topics.ts'
+import { keptUntil, nameTaken } from './topics.ts'
 import type { TopicsDependencies } from './topics.ts'
 import type { Duty } from '../../storage/tasks/duties.ts'
 import type { TopicId } from '../../storage/types.ts'
@@ -42,16 +42,22 @@ export class DeletedTopics {
     this.#deps = deps
   }
 
-  /** Restores a soft-deleted topic under `name`. */
-  async undelete(id: TopicId, name: string): Promise<TopicOutcome> {
+  /**
+   * Restores a soft-deleted topic under `name`. `replaced` has that name, and is soft-deleted in the same entry of the journal, so that no
+   * client can create it again in between.
+   */
+  async undelete(id: TopicId, name: string, replaced?: TopicId): Promise<TopicOutcome> {
     const { journal, attached, store, log } = this.#deps
     const badName = topicNameProblem(name) ?? reservedNameProblem(name) ?? (isInternalTopic(name) ? `${name} is an internal topic.` : null)
     if (badName !== null) return topicError(KafkaError.INVALID_TOPIC_EXCEPTION, badName)
-    const outcome = await this.#change(
-      'undelete',
-      id,
-      (state, topic) => nameTaken(state, name) ?? this.#excess(state, topic) ?? [{ type: 'topic-undeleted', id, name }],
-    )
+    const outcome = await this.#change('undelete', id, (state, topic) => {
+      const other = replaced === undefined ? undefined : state.topics.get(replaced)
+      const refusal = other === undefined ? nameTaken(state, name) : errorOf(obstacleTo('delete', other, state))
+      return (
+        refusal ??
+        this.#excess(state, topic) ?? [...(other === undefined ? [] : [this.#softDeletion(other)]), { type: 'topic-undeleted', id, name }]
+      )
+    })
     if (outcome.kind === 'error') return outcome
     const topic = journal.state.topics.get(id) ?? { ...outcome.topic, name }
     if (isAttached(topic)) await attached.topics.created(topic)
@@ -113,6 +119,12 @@ export class DeletedTopics {
       Math.min(--room.topics, (room.partitions -= partitions), (room.configs -= lengthOf(configs))) >= 0
     const due = [...softDeletedTopics.values()].toReversed().filter(topic => topic.deletion.untilMs <= nowMs || !fits(topic))
     return due.slice(-CHANGES_PER_REQUEST_MAX)
+  }
+
+  /** Kept even where deleted topics are not, because a record may have arrived since the topic was found empty. */
+  #softDeletion(topic: TopicRecord): JournalChange {
+    const { env, config } = this.#deps
+    return { type: 'topic-kept', id: topic.id, untilMs: keptUntil(env.clock.now(), keepMsOf(topic, config) || DAY_MS) }
   }
 
   /** Returns an error if restoring the topic would exceed the cluster's limits on partitions or configs, otherwise null. */

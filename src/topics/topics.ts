@@ -18,6 +18,7 @@ import type { TopicId } from '../../storage/types.ts'
 import type { Config } from '../config/settings.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Owner } from '../quotas/shares.ts'
+import { AutoCreators } from './auto-creators.ts'
 import { addedListsProblem, addedOn, assignableBrokers, createdOn } from './assignments.ts'
 import { attaches, changedAttachment } from './attachments.ts'
 import type { Attachments } from './attachments.ts'
@@ -71,6 +72,7 @@ const notHosted = error(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, 'This server does
 
 export class Topics {
   readonly declared = new DeclaredNames()
+  readonly autoCreators = new AutoCreators()
   readonly #deps: TopicsDependencies
   readonly #rules: readonly TopicRule[]
   /** Topics that are being created because they are used. Concurrent requests for one of them wait for the same creation. */
@@ -237,7 +239,7 @@ export class Topics {
     const topic = this.byId(id)
     if (topic === null) return error(KafkaError.UNKNOWN_TOPIC_ID, 'This server does not host this topic ID.')
     const keepMs = topic.internal ? 0 : (options.keepMs ?? 0)
-    const untilMs = Math.min(Math.ceil(clock.now() + keepMs), LATEST_DATE_MS)
+    const untilMs = keptUntil(clock.now(), keepMs)
     const change: JournalChange = keepMs > 0 ? { type: 'topic-kept', id, untilMs } : { type: 'topic-deleted', id }
     const outcome = await appendChange(
       journal,
@@ -404,4 +406,8 @@ export function nameTaken(state: JournalState, name: string): TopicError | null 
   if (state.topicIdsByName.has(name)) return error(KafkaError.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
   const other = state.topicNamesByCollisionKey.get(collisionKey(name))
   return other === undefined ? null : error(KafkaError.INVALID_TOPIC_EXCEPTION, `Topic '${name}' collides with existing topic: ${other}`)
+}
+
+export function keptUntil(nowMs: number, keepMs: number): number {
+  return Math.min(Math.ceil(nowMs + keepMs), LATEST_DATE_MS)
 }

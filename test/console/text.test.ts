@@ -2,8 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bytes, duration, sentence, timestamp } from '../../console/lib/format.ts'
+import { configValue, quantityOf } from '../../console/lib/quantities.ts'
 import { adviceText, warningText } from '../../console/lib/wording.ts'
 import { exportFormats } from '../../console/messages/export-formats.ts'
+import { linesOf } from '../../console/sql/chart-data.ts'
+import type { SqlResult } from '../../src/http/api/contract/sql.ts'
 import { csvCell } from '../../src/http/api/contract/csv.ts'
 import { quantileMs } from '../../src/http/api/contract/rates.ts'
 import { readerSnippets } from '../../console/table/reader-snippets.ts'
@@ -74,4 +77,49 @@ test('advice for the command line is reworded or left out, and the finding stays
   }))
     assert.equal(warningText(text), shown)
   assert.equal(adviceText('Pass --as-events.'), '')
+})
+
+test('a form advises no command, and shows no words of a validator', () => {
+  assert.equal(
+    warningText('records.0.partition: must be at least 0; name: is required'),
+    'The partition must be at least 0; the name is required.',
+  )
+  assert.equal(adviceText('Use bayou link alter to change it.'), '')
+  assert.equal(adviceText('Use --force to delete it anyway.'), 'Use “Force” to delete it anyway.')
+})
+
+test('durations and sizes are read with their units, also as the console shows them', async () => {
+  const read = (name: string, texts: string[]) => texts.map(text => configValue(name, text))
+  assert.deepEqual(read('retention.ms', ['7 days', '1.5h', '90 Min', 'Forever', '-1']), ['604800000', '5400000', '5400000', '-1', '-1'])
+  assert.deepEqual(read('retention.bytes', ['10 GB', '1gib', '1,000 bytes']), ['10000000000', '1073741824', '1000'])
+  assert.deepEqual(read('segment.ms', ['9223372036854775807']), ['9223372036854775807'])
+  assert.deepEqual(read('cleanup.policy', ['compact']), ['compact'])
+  for (const text of ['1,5 days', '0,500 s', '7 GB', '1 month', '-2 days', '0.1 ms', '1e3', '', 'forever', '999999999 years'])
+    assert.throws(() => configValue('segment.ms', text), /is not a duration such as 7 days/, text)
+  await fc.assert(
+    fc.property(fc.integer({ min: 1, max: 2 ** 45 }), amount => {
+      assert.ok(Math.abs(quantityOf('size', bytes(amount)) / amount - 1) < 0.01)
+      assert.equal(duration(quantityOf('duration', duration(amount))), duration(amount))
+    }),
+  )
+})
+
+test('a line has a gap at each step without a row, and none between irregular times', () => {
+  const valuesOf = (type: string, xs: readonly string[]) => {
+    const result = {
+      columns: [
+        { name: 'x', type },
+        { name: 'y', type: 'BIGINT' },
+      ],
+      rows: xs.map(x => [x, 1]),
+    } as SqlResult
+    return linesOf(result, { x: 0, y: 1, split: -1 }, 12).lines[0]!.values
+  }
+  assert.deepEqual(valuesOf('DATE', ['2026-03-01', '2026-03-03', '2026-03-05']), [1, null, 1, null, 1])
+  assert.deepEqual(valuesOf('DATE', ['2026-01-01', '2026-02-01', '2026-03-01', '2026-05-01']), [1, 1, 1, null, 1])
+  assert.deepEqual(valuesOf('DATE', ['2026-01-05', '2026-01-12', '2026-01-19']), [1, 1, 1])
+  // Days in Berlin, around the start of summer time.
+  assert.deepEqual(valuesOf('TIMESTAMP', ['2026-03-27 23:00:00', '2026-03-28 23:00:00', '2026-03-29 22:00:00']), [1, 1, 1])
+  assert.deepEqual(valuesOf('TIMESTAMP', ['2026-03-01 10:00:00', '2026-03-01 10:05:00', '2026-03-01 10:20:00']), [1, 1, null, 1])
+  assert.deepEqual(valuesOf('TIMESTAMP', ['2026-03-01 10:00:00.12', '2026-03-01 10:00:01.5', '2026-03-01 10:20:07']), [1, 1, 1])
 })

@@ -65,11 +65,17 @@ describe('the console', needsBrowser, () => {
     const loaded = sizes.filter(([name]) => !name.includes('/api/')).reduce((total, [, size]) => total + size, 0)
     assert.ok(loaded > 100_000 && loaded <= 300_000, `${loaded} bytes`)
 
-    await field(page, 'Message').fill('my own message')
     await button(page, 'Send').click()
-    await sees(rowsOf(page, 'Messages'), 'my own message')
+    await sees(rowsOf(page, 'Messages'), '{"hello": "Bayou"}')
     await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', code], { cwd: root })
-    await sees(rowsOf(page, 'Messages'), 'hello')
+    await sees(rowsOf(page, 'Messages'), '{"hello":"kafkajs"}')
+    assert.deepEqual((await api.call('POST /sql', { sql: 'SELECT hello FROM greetings ORDER BY 1' })).rows, [['Bayou'], ['kafkajs']])
+    await link(page, 'Overview').click()
+    await button(page, 'Check again').last().click()
+    await page.locator('.findings li').first().waitFor()
+    await button(page, 'Check again').and(page.locator('[aria-busy=false]')).last().waitFor()
+    assert.equal(await page.locator('.page-title .badge').innerText(), 'Healthy', await page.locator('.findings').first().innerText())
+    await sees(page.getByRole('group', { name: 'Last backup' }).locator('.badge.plain'), 'Not scheduled')
   })
 
   test('the badge follows the doctor', async t => {

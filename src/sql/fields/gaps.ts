@@ -6,6 +6,7 @@ import { literal } from '../sql-text.ts'
 export interface Sighting {
   /** As JSON, and cut if it is long. */
   readonly value?: string | null
+  readonly topic?: string
   readonly partition?: number | null
   readonly offset?: number | null
 }

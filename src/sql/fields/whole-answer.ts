@@ -48,6 +48,8 @@ export interface WholeAnswer {
   readonly lacks: readonly string[]
   readonly warnings: readonly string[]
   readonly suggestions: readonly Suggestion[]
+  /** Where the lacks were met. */
+  readonly sightings: readonly Sighting[]
   /** Whether a running backfill may remove some of the lacks. */
   readonly mayPass: boolean
 }
@@ -105,6 +107,7 @@ class Answering implements UsingStatement {
       lacks: found.map(({ gap, sighting }) => lackText(gap, sighting)),
       warnings: this.#views.flatMap(view => [...view.messages.warnings, ...view.warnings]).map(text => text.trim()),
       suggestions: (isRefused && (await found.find(({ gap }) => gap.suggest)?.gap.suggest!())) || [],
+      sightings: found.flatMap(({ sighting }) => sighting ?? []),
       mayPass: found.some(({ gap }) => gap.mayPass === true),
     }
   }

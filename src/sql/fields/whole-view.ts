@@ -3,8 +3,8 @@ import { typingProgress } from '../../../storage/delta/typing-progress.ts'
 import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/json-text.ts'
 import { messageColumn } from '../calls.ts'
 import type { Calls, Reads, ViewShape } from '../calls.ts'
-import { folded, identifier, typeText } from '../sql-text.ts'
 import { columnsIn, isKeyStruct, isOwnName, withDescendants } from './columns.ts'
+import { folded, identifier, literal, typeText } from '../sql-text.ts'
 import type { Column } from './columns.ts'
 import { commonTypeOf, fieldsAmong, idOf, isMain, isNumeric, nameInMessages } from './field-tree.ts'
 import type { Field } from './field-tree.ts'
@@ -233,7 +233,7 @@ export class WholeView {
   /** SQL for the record of a row. */
   get place(): Seen {
     const has = this.topic.hasRecords && this.topic.columns.some(({ name }) => name === 'offset')
-    return has ? { partition: `${rowAlias}."partition"`, offset: `${rowAlias}."offset"` } : {}
+    return has ? { topic: literal(this.topic.topic), partition: `${rowAlias}."partition"`, offset: `${rowAlias}."offset"` } : {}
   }
 
   /** Whether the rows lack their messages, because they come from a current-state table. The topic has them, unless they are gone. */

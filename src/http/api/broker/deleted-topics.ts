@@ -1,5 +1,6 @@
 /** Operations on soft-deleted topics. Kafka has no API for them. */
 import { KafkaError } from '../../../../protocol/errors.ts'
+import { isDerived } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { SoftDeletedTopic } from '../../../../storage/journal/soft-deleted-topics.ts'
 import { isMirror } from '../../../../storage/journal/links.ts'
@@ -15,9 +16,16 @@ import { onCluster, onTopic } from '../../gate/caller.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { deletedTopicRoutes } from '../contract/topics.ts'
 import type { Operations } from '../kafka/calls.ts'
+import { boundsOf, placesOf, topicOf } from '../kafka/partitions.ts'
+import { distinctClients } from './auto-creators.ts'
 import type { BrokerContext } from './context.ts'
+import { askAll } from './reports.ts'
 
 export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes, BrokerContext> = {
+  async 'GET /topics/:topic/auto-creators'({ topic }, { parts }) {
+    return { clients: distinctClients((await askAll(parts, 'autoCreators', topic)).flatMap(({ report }) => report ?? [])) }
+  },
+
   async 'GET /deleted-topics'(_, context) {
     const topics = await context.caller.visible(await softDeletedTopics(context), ({ name }) => onTopic('DESCRIBE', name))
     return {
@@ -31,14 +39,15 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
     }
   },
 
-  async 'POST /deleted-topics/:topic/undelete'({ topic, id, as: name = topic }, context) {
+  async 'POST /deleted-topics/:topic/undelete'({ topic, id, as: name = topic, replaceEmpty }, context) {
     const { caller, parts } = context
     if (!caller.may(onCluster('CREATE'))) caller.require(onTopic('CREATE', name), 'undeleting a topic')
     // The ACLs of the new name could show the records to a user who was not allowed to read them.
     if (name !== topic) caller.require(onTopic('READ', topic), 'undeleting a topic under another name')
     const softDeleted = await find(topic, id, context)
+    const replaced = replaceEmpty ? await emptyTopicNamed(name, context) : undefined
     caller.noteChange(onTopic('CREATE', name))
-    const outcome = await parts.broker.deletedTopics.undelete(softDeleted.id, name)
+    const outcome = await parts.broker.deletedTopics.undelete(softDeleted.id, name, replaced?.id)
     if (outcome.kind === 'error') throw failure(outcome.code, `topic ${name}`, outcome.message)
     await parts.broker.announcer.announce([])
     return {
@@ -71,6 +80,20 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
       throw error instanceof StoreError ? failure(KafkaError.KAFKA_STORAGE_ERROR, `topic ${topic}`, error.message) : error
     }
   },
+}
+
+/** Returns undefined if no topic has the name. Throws ApiError if the one that has it must not be replaced. */
+async function emptyTopicNamed(name: string, context: BrokerContext): Promise<TopicRecord | undefined> {
+  const { caller, parts } = context
+  const topic = parts.broker.topics.byName(name)
+  if (topic === null) return undefined
+  caller.require(onTopic('DELETE', name), 'replacing a topic')
+  if (!parts.broker.config['delete.topic.enable']) throw failure(KafkaError.TOPIC_DELETION_DISABLED, `topic ${name}`)
+  const isPlain = !isAttached(topic) && !isMirror(topic) && !isDerived(topic)
+  if (!isPlain || (await boundsOf(context, placesOf(await topicOf(context, name)))).some(({ end }) => end > 0))
+    throw failure(KafkaError.TOPIC_ALREADY_EXISTS, `topic ${name}`, 'it exists again and is in use, so it was not replaced')
+  caller.noteChange(onTopic('DELETE', name))
+  return topic
 }
 
 function folderWarnings(topic: TopicRecord, { parts }: BrokerContext): string[] {

@@ -10,6 +10,7 @@ import { probeSource } from '../../../link/admin/probe.ts'
 import type { SourceSettings } from '../../../link/source/source.ts'
 import type { TableStatus } from '../../http-source.ts'
 import type { SettingEntry } from '../contract/cluster.ts'
+import { autoCreatorsReport } from './auto-creators.ts'
 import { backgroundReport } from './background-report.ts'
 import { doctorReport } from './doctor-report.ts'
 import type { AdminParts } from './parts.ts'
@@ -54,6 +55,7 @@ const reports = {
   /** The flush status of a topic's table, for the shards that this broker serves. */
   flushes: async ({ source }: AdminParts, topic: string): Promise<TableStatus | null> => (await source.topic(topic))?.table ?? null,
   declarations: async ({ declarationsDigest }: AdminParts) => declarationsDigest(),
+  autoCreators: autoCreatorsReport,
   shardBytes: shardBytesReport,
   transactions: transactionsReport,
   derived: async ({ derivedProblems }: AdminParts) => derivedProblems(),

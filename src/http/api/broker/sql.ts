@@ -33,6 +33,7 @@ import { onView } from '../../../views/rights.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import { uncounted } from '../../gate/holdings.ts'
 import { ApiError } from '../contract/api-error.ts'
+import type { SourceRecord } from '../contract/failed-record.ts'
 import type { Checked } from '../contract/routes.ts'
 import type { sqlRoutes } from '../contract/sql.ts'
 import { CatchUp } from '../derived/catch-up.ts'
@@ -133,7 +134,7 @@ async function resultOf(
   { sql, params, since, limit, rowFormat, allowIncomplete = false }: Checked<'POST /sql'>,
   context: BrokerContext,
   file?: ResultFile,
-): Promise<Omit<Answer, 'mayPass' | 'lacks' | 'suggestions'> & { elapsedMs: number }> {
+): Promise<Omit<Answer, 'mayPass' | 'lacks' | 'suggestions' | 'sightings'> & { elapsedMs: number }> {
   const startMs = context.clock.monotonic()
   const sinceMs = since === undefined ? null : timeOf(since)
   const query = { sql, parameters: params, limit, sinceMs, asObjects: rowFormat === 'objects', file, allowIncomplete }
@@ -193,7 +194,7 @@ export async function answerQuery(query: Query, context: BrokerContext): Promise
     if (lacks.length > 0 && allowIncomplete !== true)
       throw isErasure
         ? new SqlError('incomplete', lacks.join('\n'))
-        : new SqlError('incomplete', lacks.join('\n'), WAY_OUT, answer.suggestions)
+        : new ApiError(...problems.incomplete, lacks.join('\n'), WAY_OUT, answer.suggestions, recordsOf(answer))
     return { ...answer, warnings: [...new Set([...lacks, ...found.warnings.map(hidden), ...answer.warnings])] }
   } catch (error) {
     if (error instanceof SqlError && ['failed', 'crashed'].includes(error.kind)) broker.log.warn({ err: error }, 'an SQL query has failed')
@@ -218,6 +219,12 @@ export function viewHostOf(parts: AdminParts, caused: AbortSignal): ViewHost {
     inJob: (work, { holder }) => sql.run(work, signal, holder).catch((error: unknown) => Promise.reject(apiErrorOf(error) as Error)),
     lacksOf: topic => tableLacksOf(topic, broker, true),
   }
+}
+
+function recordsOf({ sightings }: Answer): SourceRecord[] {
+  return sightings.flatMap(({ topic: source, partition, offset }) =>
+    source !== undefined && typeof partition === 'number' && typeof offset === 'number' ? { source, partition, offset } : [],
+  )
 }
 
 /** Without `catchUp`, a topic is not compared with its sources. */

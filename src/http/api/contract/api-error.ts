@@ -1,4 +1,5 @@
 /** The error that every operation throws. The file has no runtime imports, so that browsers can use it. */
+import type { SourceRecord } from './failed-record.ts'
 import type { Problem, Suggestion } from './route.ts'
 
 /** Default hints by error code. They name API paths, so the console and the command line do not show them. */
@@ -15,18 +16,33 @@ export class ApiError extends Error {
   readonly code: string
   readonly hint: string | undefined
   readonly suggestions: readonly Suggestion[]
+  readonly records: readonly SourceRecord[]
 
-  constructor(status: number, code: string, message: string, hint?: string, suggestions: readonly Suggestion[] = []) {
+  constructor(
+    status: number,
+    code: string,
+    message: string,
+    hint?: string,
+    suggestions: readonly Suggestion[] = [],
+    records: readonly SourceRecord[] = [],
+  ) {
     super(message)
     this.status = status
     this.code = code
     this.hint = hint
     this.suggestions = suggestions
+    this.records = records
   }
 
   get problem(): Problem {
     const hint = this.hint ?? pathHints[this.code]
-    const suggestions = [...this.suggestions]
-    return { error: this.message, code: this.code, ...(hint !== undefined && { hint }), ...(suggestions.length > 0 && { suggestions }) }
+    const [suggestions, records] = [[...this.suggestions], [...this.records]]
+    return {
+      error: this.message,
+      code: this.code,
+      ...(hint !== undefined && { hint }),
+      ...(suggestions.length > 0 && { suggestions }),
+      ...(records.length > 0 && { records }),
+    }
   }
 }

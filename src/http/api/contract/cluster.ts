@@ -123,6 +123,7 @@ const session = z.object({
   mayChange: z.boolean(),
   hint: z.string().nullable().describe('How to enable the access that the caller lacks.'),
   clusterOperations: z.array(z.string()).describe('Cluster operations that ACLs allow the caller, such as CREATE, ALTER and DESCRIBE.'),
+  mayCreateTopics: z.boolean().describe('Whether ACLs allow the caller to create any topic.'),
   brokerId: z.int(),
   version: z.string(),
   listeners: z

@@ -1,6 +1,6 @@
 /** Routes for derived topics. */
 import { z } from 'zod'
-import { done, topicName } from './route.ts'
+import { done, sourceRecord, suggestions, topicName } from './route.ts'
 import type { Routes } from './route.ts'
 
 const sql = z
@@ -48,10 +48,7 @@ const derived = z.object({
   name: z.string(),
   state: z.enum(['running', 'paused', 'stopped']),
   problem: z.string().nullable().describe('Why the derived topic has stopped or is blocked.'),
-  failedRecord: z
-    .object({ source: z.string(), partition: z.int(), offset: z.int() })
-    .optional()
-    .describe('The source record that has stopped the derived topic, if any.'),
+  failedRecord: sourceRecord.optional().describe('The source record that has stopped the derived topic, if any.'),
   sql: z.string().nullable().describe("The query. Null if the caller may not describe the topic's configs."),
   owner: z.string(),
   onError,
@@ -125,12 +122,25 @@ export const derivedRoutes = {
     input: named.extend({ limit: z.int().min(1).max(100).default(20) }),
     output: z.object({ failures: z.array(failure) }),
   },
+  'GET /derived-topics/:topic/failed-record': {
+    id: 'testFailedRecord',
+    summary: 'Test the record that has stopped a derived topic again, and suggest a query that accepts it',
+    exposes: 'records',
+    input: named,
+    output: z.object({
+      failure: failure.nullable().describe('Null if a resumed topic would pass the record, or if the caller may not test it.'),
+      suggestions: suggestions.describe('Queries with a cast, for which the record does not fail.'),
+    }),
+  },
   'PATCH /derived-topics/:topic': {
     id: 'alterDerivedTopic',
     summary: 'Change the query for subsequent records, or the error handling; a stopped derived topic resumes',
     exposes: 'change',
     input: named.extend({
       sql: sql.optional(),
+      replaces: sql
+        .optional()
+        .describe('The query that the caller has read. If the topic has another one by now, the change is refused with QUERY_CHANGED.'),
       from,
       onError: onError.optional(),
       skipFiltered,

@@ -65,7 +65,14 @@ export function errorOf(status: number, body: string): ApiError {
   }
   const code = problem?.code ?? `HTTP_${status}`
   const hint = problem?.hint === pathHints[code] ? undefined : problem?.hint
-  return new ApiError(status, code, problem?.error ?? `the server answered with status ${status}`, hint, problem?.suggestions)
+  return new ApiError(
+    status,
+    code,
+    problem?.error ?? `the server answered with status ${status}`,
+    hint,
+    problem?.suggestions,
+    problem?.records,
+  )
 }
 
 /** Parses server-sent events. It relies on the broker sending the data of an event in one line. */

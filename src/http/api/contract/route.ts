@@ -35,16 +35,16 @@ export const time = z
   .describe('Unix milliseconds, or ISO 8601 with a time zone.')
 export const nothing = z.strictObject({})
 export const done = z.object({})
+export const sourceRecord = z.object({ source: z.string().describe('Topic name.'), partition: z.int(), offset: z.int() })
+export const suggestions = z.array(z.object({ label: z.string(), sql: z.string() }))
 
 /** The body of every response with a status from 400 on, and the data of an event called `error`. */
 export const problem = z.object({
   error: z.string(),
   code: z.string().describe('A Kafka error name, or an API-specific code such as INVALID_INPUT.'),
   hint: z.string().optional().describe('Suggested next step.'),
-  suggestions: z
-    .array(z.object({ label: z.string(), sql: z.string() }))
-    .optional()
-    .describe('Whole statements to run instead of a refused one.'),
+  suggestions: suggestions.optional().describe('Whole statements to run instead of a refused one.'),
+  records: z.array(sourceRecord).optional().describe('The records because of which a statement was refused.'),
 })
 export type Problem = z.infer<typeof problem>
 export type Suggestion = NonNullable<Problem['suggestions']>[number]

@@ -69,7 +69,15 @@ export const securityRoutes = {
     input: acl.pick({ principal: true, resourceType: true, resourceName: true }).partial(),
     output: aclList,
   },
-  'POST /acls': { id: 'createAcls', summary: 'Create ACLs', exposes: 'change', input: givenAcls, output: done },
+  'POST /acls': {
+    id: 'createAcls',
+    summary: 'Create ACLs',
+    exposes: 'change',
+    input: givenAcls.extend({
+      strict: z.boolean().optional().describe('Refuse an ALLOW that would have no effect. Such a DENY is always refused.'),
+    }),
+    output: done,
+  },
   'POST /acls/delete': {
     id: 'deleteAcls',
     summary: 'Delete exactly these ACLs; returns those that existed',

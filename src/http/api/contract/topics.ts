@@ -198,6 +198,13 @@ const softDeletedTopic = topic.extend({
 })
 
 export const deletedTopicRoutes = {
+  'GET /topics/:topic/auto-creators': {
+    id: 'listAutoCreators',
+    summary: 'List up to 100 connected clients that would create a topic again if it were deleted',
+    exposes: 'view',
+    input: topic,
+    output: z.object({ clients: z.array(z.object({ clientId: z.string(), host: z.string() })) }),
+  },
   'GET /deleted-topics': {
     id: 'listDeletedTopics',
     summary: 'List the deleted topics that can be undeleted and are visible to the caller, most recently deleted first',
@@ -209,7 +216,10 @@ export const deletedTopicRoutes = {
     id: 'undeleteTopic',
     summary: 'Undelete a topic, with its records, table, configs and group offsets',
     exposes: 'change',
-    input: softDeletedTopic.extend({ as: topicName.optional().describe('New name for the topic. Defaults to its original name.') }),
+    input: softDeletedTopic.extend({
+      as: topicName.optional().describe('New name for the topic. Defaults to its original name.'),
+      replaceEmpty: z.boolean().default(false).describe('If a topic has the name and has never had a record, delete it in the same step.'),
+    }),
     output: z.object({ name: z.string(), id: z.string(), partitions: z.int(), warnings: z.array(z.string()) }),
   },
   'DELETE /deleted-topics/:topic': {

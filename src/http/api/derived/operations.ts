@@ -26,6 +26,7 @@ import { changeDerivation, derivationIn, inState } from './changes.ts'
 import type { Change } from './changes.ts'
 import { define, inJob, queryOf, startsOf } from './define.ts'
 import { impactOf } from './descendants.ts'
+import { testFailedRecord } from './failed-record.ts'
 import { lastFailures } from './failures.ts'
 import { hidingSources } from './lacks.ts'
 import { historyWarnings } from './retention.ts'
@@ -59,6 +60,9 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
 
   'GET /derived-topics/:topic/errors': ({ topic: name, limit }, context) =>
     withApiErrors(async () => ({ failures: await lastFailures(await derivedNamed(name, context), limit, context) })),
+
+  'GET /derived-topics/:topic/failed-record': ({ topic }, context) =>
+    withApiErrors(async () => await testFailedRecord(await derivedNamed(topic, context), context)),
 
   'PATCH /derived-topics/:topic': (input, context) => withApiErrors(() => alter(input, context)),
 
@@ -165,7 +169,7 @@ async function dryRun(input: Checked<'POST /derived-topic-trials'>, context: Bro
 }
 
 async function alter(input: Checked<'PATCH /derived-topics/:topic'>, context: BrokerContext) {
-  const { topic: name, sql, from, onError, skipFiltered, asEvents, force } = input
+  const { topic: name, sql, replaces, from, onError, skipFiltered, asEvents, force } = input
   if (sql === undefined && (skipFiltered ?? asEvents) !== undefined)
     throw invalid('skipFiltered and asEvents are set together with a query: give sql too')
   if (sql === undefined && onError === undefined) throw invalid('give sql or onError')
@@ -174,6 +178,9 @@ async function alter(input: Checked<'PATCH /derived-topics/:topic'>, context: Br
   const definition = sql === undefined ? null : await inJob(context, job => define(job, sql, context))
   const shape = definition && checkedAlteration(topic, definition, input, context)
   const query = shape && (await queryOf(sql!, { ...definition, plan: shape.plan }, from, topic, context))
+  // Checked before descendants are stopped, and again with the change itself.
+  const overtaken = changedQuery(await derivedNamed(name, context), replaces)
+  if (overtaken !== null) throw overtaken
   const conflicts = [...new Set(shape?.conflicts?.map(({ text }) => text))]
   if (conflicts.length > 0 && !force) {
     const hint =
@@ -193,13 +200,20 @@ async function alter(input: Checked<'PATCH /derived-topics/:topic'>, context: Br
     topic,
     (current, state) => {
       if (query !== null && feeds(name, query.sources, state)) return cycle(name)
-      return { ...unstopped(current), ...query, ...(onError && { onError }) }
+      return changedQuery({ name, derivation: current }, replaces) ?? { ...unstopped(current), ...query, ...(onError && { onError }) }
     },
     'altered',
     context,
   )
   const status = { ...(await statusOf(altered, context)), configs: { ...altered.configs } }
   return shape === null ? status : { ...status, warnings: [...conflicts, ...(await warningsOf(shape, altered, context))] }
+}
+
+function changedQuery({ name, derivation }: Pick<TopicRecord, 'name' | 'derivation'>, replaces: string | undefined): ApiError | null {
+  const { sql, owner } = derivation!
+  if (replaces === undefined || replaces === sql) return null
+  const message = `the query of ${name} was changed by User:${owner} after you had read it, so nothing was saved`
+  return new ApiError(409, 'QUERY_CHANGED', message, undefined, [{ label: 'Edit the current query', sql }])
 }
 
 /** Makes the caller the owner, whose rights must have been checked. A stopped topic runs again. */

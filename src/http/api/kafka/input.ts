@@ -39,8 +39,44 @@ function planOf(input: z.ZodObject): Plan {
 }
 
 function parsed<Schema extends z.ZodType>(schema: Schema, value: unknown, at: readonly PropertyKey[]): z.output<Schema> {
-  const result = schema.safeParse(value)
+  const result = schema.safeParse(value, { error: inWords })
   if (result.success) return result.data
   const problems = result.error.issues.slice(0, ISSUES_NAMED)
   throw invalid(problems.map(({ path, message }) => `${[...at, ...path].join('.') || 'input'}: ${message}`.slice(0, 300)).join('; '))
+}
+
+const typeWords: Readonly<Record<string, string>> = {
+  int: 'a whole number',
+  number: 'a number',
+  string: 'a string',
+  boolean: 'true or false',
+  array: 'a list',
+  object: 'an object',
+  record: 'an object',
+}
+
+/** Words the issues for which the contract has no message of its own. */
+function inWords(issue: z.core.$ZodRawIssue): string | undefined {
+  switch (issue.code) {
+    case 'invalid_type':
+      return issue.input === undefined ? 'is required' : `must be ${typeWords[issue.expected] ?? issue.expected}`
+    case 'too_small':
+      return issue.minimum === 1 && issue.origin in units ? 'must not be empty' : boundText('at least', issue.minimum, issue.origin)
+    case 'too_big':
+      return boundText('at most', issue.maximum, issue.origin)
+    case 'invalid_value':
+      return `must be one of ${issue.values.join(', ')}`
+    case 'invalid_union':
+    case 'invalid_format':
+      return 'is not valid'
+    default:
+      return undefined
+  }
+}
+
+const units: Readonly<Record<string, string>> = { string: 'characters', array: 'items' }
+
+function boundText(side: string, bound: number | bigint, origin: string): string {
+  const limit = `${side} ${bound.toLocaleString('en-US')}`
+  return origin in units ? `must have ${limit} ${units[origin]}` : `must be ${limit}`
 }

@@ -9,7 +9,7 @@ import { DescribeUserScramCredentials } from '../../../../protocol/messages/50-d
 import { AlterUserScramCredentials } from '../../../../protocol/messages/51-alter-user-scram-credentials.ts'
 import { mechanismCodes, mechanismOf } from '../../../api/access/scram-mechanisms.ts'
 import { check } from '../../../calls/calls.ts'
-import { idleDenial } from '../../../security/acl-warnings.ts'
+import { idleAcl, idleDenial } from '../../../security/acl-warnings.ts'
 import { nameOf, operations, patternTypes, permissions, resourceTypes } from '../../../security/acls.ts'
 import { saltFrom, saltPassword, scramIterations, scramMechanisms } from '../../../security/scram.ts'
 import type { ScramMechanism } from '../../../security/scram.ts'
@@ -64,9 +64,9 @@ export const securityOperations: Operations<keyof typeof securityRoutes> = {
     return { acls: acls.toSorted((a, b) => compareText(a.principal, b.principal) || compareText(a.resourceName, b.resourceName)) }
   },
 
-  async 'POST /acls'({ acls }, { kafka }) {
+  async 'POST /acls'({ acls, strict = false }, { kafka }) {
     for (const { resourceType: type, patternType: pattern, resourceName: name, ...entry } of acls) {
-      const idle = idleDenial({ type, pattern, name, ...entry })
+      const idle = (strict ? idleAcl : idleDenial)({ type, pattern, name, ...entry })
       if (idle !== null) throw invalid(idle)
     }
     const creations = acls.map(codesOf).map(codes => ({ ...codes, resourcePatternType: codes.patternType }))

@@ -110,7 +110,10 @@ export const topicOperations: Operations<keyof typeof topicRoutes | 'GET /broker
     // Checked first, because Kafka would delete in the other partitions and report an error as well.
     const short = (await boundsOf(context, places)).findIndex(({ end }) => end < offset)
     if (short >= 0)
-      throw invalid(`before: partition ${places[short]!.partition} ends before offset ${offset}`, 'Specify a partition, or use "end".')
+      throw invalid(
+        `before: partition ${places[short]!.partition} ends before offset ${offset}`,
+        'Choose a single partition, or delete all records.',
+      )
     const partitions = []
     for (const some of inChunks(places, PARTITIONS_PER_REQUEST)) {
       const topics = byTopic(some, place => ({ partitionIndex: place.partition, offset }))
