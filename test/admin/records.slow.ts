@@ -221,7 +221,12 @@ test('a bad record is named, and none of its request is written', async () => {
   const topic = await newTopic(api)
   const records = [{ value: 'good' }, { value: 'bad', timestamp: -1 }, { value: 'bad', partition: -1 }]
   await refused(api.call('POST /topics/:topic/records', { topic, records }), 400, 'INVALID_INPUT', /^records\.1\.timestamp: [^;]*$/)
-  await refused(produce(api, topic, Array.from({ length: 10_001 }, String)), 400, 'INVALID_INPUT', /10000/)
+  await refused(
+    produce(api, topic, Array.from({ length: 10_001 }, String)),
+    400,
+    'INVALID_INPUT',
+    /records: must have at most 10,000 items/,
+  )
   assert.deepEqual(valuesOf(await read({ topic })), [])
 })
 

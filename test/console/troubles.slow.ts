@@ -200,6 +200,26 @@ describe('the console on a bad day', needsBrowser, () => {
     assert.deepEqual(await saved(), [mine, 'list'])
   })
 
+  test('a filter on a topic with a current-state table asks what a rejected record means', async t => {
+    await api.call('POST /topics', { name: 'accounts', configs: { 'bayou.current.table': 'true' } })
+    await produce(
+      'accounts',
+      [5, 0].map(balance => ({ key: 'a', value: JSON.stringify({ balance }) })),
+    )
+    const page = await visit(t, 'sql')
+    await field(page, 'Statement').fill('SELECT key, balance FROM accounts WHERE balance > 0')
+    await button(page, 'Save as topic').click()
+    await field(page, 'Name').fill('funded')
+    await page.keyboard.press('Enter')
+    await button(page, /^Accept a log of events/).waitFor()
+    assert.doesNotMatch(await page.getByRole('alert').innerText(), /--|asEvents/)
+    await button(page, 'Let each rejected record delete its key').click()
+    await submit(page, 'Create')
+    await sees(rowsOf(page, 'Messages'), '{"balance":5}')
+    await produce('accounts', [{ key: 'a', value: '{"balance":-1}' }])
+    await sees(rowsOf(page, 'Messages').first(), /^null$/)
+  })
+
   test('the copy of a tombstone sends what was typed, and no empty header', async t => {
     await fill('states', [{ key: 'k', value: null, headers: [{ key: 'cause', value: null }] }])
     const page = await visit(t, 'topics/states')

@@ -1,4 +1,4 @@
-/** The main job of each view, in Chromium. The tests share a broker and run in order: the first one needs a cluster without topics. */
+/** The main job of each view, in Chromium. Most tests share a broker, and run in order. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { cp, readFile } from 'node:fs/promises'
@@ -36,6 +36,7 @@ describe('the console', needsBrowser, () => {
     ]
     broker = await startTestBroker({ args: ['--group-initial-rebalance-delay-ms', '0', '--table-flush-interval-ms', '100', ...authorizer] })
     api = httpClient({ url: broker.http })
+    await fill('greetings', [{ value: 'hello' }])
   })
   after(async () => {
     await broker.kill()
@@ -57,7 +58,9 @@ describe('the console', needsBrowser, () => {
   }
 
   test('a new user sends a first record with one click, or with the code for kafkajs; the first load is small', async t => {
-    const page = await open(t, String(broker.log.find(({ msg }) => msg === 'ready')!['console']))
+    const own = await startTestBroker()
+    const page = await open(t, String(own.log.find(({ msg }) => msg === 'ready')!['console']))
+    t.after(() => own.kill().then(() => removeStore(own.store)))
     const code = await page.getByRole('tabpanel').locator('pre').innerText()
     await assertAccessible(page)
     const sizes = await page.evaluate<[string, number][]>(`document.fonts.ready.then(() =>
@@ -69,7 +72,8 @@ describe('the console', needsBrowser, () => {
     await sees(rowsOf(page, 'Messages'), '{"hello": "Bayou"}')
     await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', code], { cwd: root })
     await sees(rowsOf(page, 'Messages'), '{"hello":"kafkajs"}')
-    assert.deepEqual((await api.call('POST /sql', { sql: 'SELECT hello FROM greetings ORDER BY 1' })).rows, [['Bayou'], ['kafkajs']])
+    const { rows } = await httpClient({ url: own.http }).call('POST /sql', { sql: 'SELECT hello FROM greetings ORDER BY 1' })
+    assert.deepEqual(rows, [['Bayou'], ['kafkajs']])
     await link(page, 'Overview').click()
     await button(page, 'Check again').last().click()
     await page.locator('.findings li').first().waitFor()

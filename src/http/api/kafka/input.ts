@@ -56,7 +56,7 @@ const typeWords: Readonly<Record<string, string>> = {
 }
 
 /** Words the issues for which the contract has no message of its own. */
-function inWords(issue: z.core.$ZodRawIssue): string | undefined {
+function inWords(issue: z.core.$ZodRawIssue): string {
   switch (issue.code) {
     case 'invalid_type':
       return issue.input === undefined ? 'is required' : `must be ${typeWords[issue.expected] ?? issue.expected}`
@@ -66,11 +66,15 @@ function inWords(issue: z.core.$ZodRawIssue): string | undefined {
       return boundText('at most', issue.maximum, issue.origin)
     case 'invalid_value':
       return `must be one of ${issue.values.join(', ')}`
+    case 'unrecognized_keys':
+      return `must not have the unknown field ${issue.keys.map(key => JSON.stringify(key)).join(', ')}`
     case 'invalid_union':
     case 'invalid_format':
+    case 'invalid_key':
+    case 'invalid_element':
+    case 'not_multiple_of':
+    case 'custom':
       return 'is not valid'
-    default:
-      return undefined
   }
 }
 
