@@ -92,7 +92,7 @@ function resolve(
   }
   const topic = topics.byName(asked.name)
   const mayCreate = config['auto.create.topics.enable'] && request.allowAutoTopicCreation
-  if (topic !== null && mayCreate) topics.autoCreators.note(topic.id, context)
+  if (topic !== null && mayCreate) topics.autoCreators.note(topic.id, context, broker.authorizer)
   if (topic !== null) return describe(topic, request, broker, context)
   if (topicNameProblem(asked.name) !== null) return failed(asked.name, KafkaError.INVALID_TOPIC_EXCEPTION)
   if (!mayCreate) return failed(asked.name, KafkaError.UNKNOWN_TOPIC_OR_PARTITION)
@@ -107,7 +107,7 @@ async function create(name: string, request: MetadataRequest, broker: Broker, co
   if (refusal !== null) return failed(name, refusal.isMirrored ? KafkaError.LEADER_NOT_AVAILABLE : KafkaError.UNKNOWN_TOPIC_OR_PARTITION)
   const created = await broker.topics.autoCreate(name, ownerOf(context.principal))
   if (created.kind === 'ok') {
-    broker.topics.autoCreators.note(created.topic.id, context)
+    broker.topics.autoCreators.note(created.topic.id, context, broker.authorizer)
     if (!broker.leaders.isAlone) await broker.announcer.announce([])
     return describe(created.topic, request, broker, context)
   }

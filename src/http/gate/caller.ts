@@ -103,6 +103,11 @@ export class Caller implements AuditedClient {
     return access.can(operation, type, name) && (unlessDeniedOn === undefined || !access.isDenied(operation, type, unlessDeniedOn))
   }
 
+  /** As `may`, for at least one topic, whether it exists or not. */
+  mayOnAnyTopic(operation: Operation): boolean {
+    return this.#parts.authority?.authorizer?.accessOf(this.principal, this.clientHost).canAny(operation, 'TOPIC') ?? true
+  }
+
   /** Returns whether the ACLs allow something that the client asked for by name. Unlike `may`, it writes a denial to the audit log. */
   isGranted(need: Need): boolean {
     if (this.may(need)) return true

@@ -98,8 +98,7 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
       mayChange: exposures.includes('change'),
       hint,
       clusterOperations: operationsOf.cluster.filter(operation => caller.may(onCluster(operation))),
-      mayCreateTopics:
-        caller.may(onCluster('CREATE')) || broker.authorizer!.accessOf(caller.principal, caller.clientHost).canAny('CREATE', 'TOPIC'),
+      mayCreateTopics: caller.may(onCluster('CREATE')) || caller.mayOnAnyTopic('CREATE'),
       brokerId: broker.node.id,
       version: packageVersion(),
       listeners: (exposures.length === 0 ? [] : broker.endpoints).map(
