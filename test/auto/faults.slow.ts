@@ -20,9 +20,10 @@ import { location } from '../storage/delta/support.ts'
 import { TestBroker, connectShards, engineOptions } from '../storage/engine/support.ts'
 import { append } from '../storage/partition/support.ts'
 import { JsonTable } from '../storage/values/support.ts'
-import { assertVersions, auto, runSchemaJobsInline } from './scene.ts'
+import { assertVersions, auto as usual, runSchemaJobsInline } from './scene.ts'
 
 const [firstSeed, runs] = [Number(process.env['FUZZ_SEED'] ?? 1), Number(process.env['FUZZ_RUNS'] ?? 2)]
+const auto = { ...usual, hasNewLayout: true }
 const PARTITIONS = 4
 const parquet = new InlineParquet()
 

@@ -83,11 +83,11 @@ test('a later field has a prefix until the command that the table names gives it
   const { notices } = await tableOf('later')
   const [, name, value] = notices.map(({ text }) => /bayou topics alter later --config (\S+)=(\S+)$/.exec(text)).find(Boolean)!
   await alter('later', { [name!]: value! })
-  await eventually('the swap', async () => (await columnsOf('later')).includes('recordKey'), 60_000)
+  await eventually('the swap', async () => (await columnsOf('later')).includes('recordKey'))
   await expect('SELECT recordOffset, "offset", value FROM later ORDER BY 1', [0, null, null], [1, 10, 1.5], [2, null, null])
 
   await alter('later', { 'bayou.value.format': 'bytes' })
-  await eventually('the usual names', async () => (await columnsOf('later')).slice(0, 7).join() === usual.join(), 60_000)
+  await eventually('the usual names', async () => (await columnsOf('later')).slice(0, 7).join() === usual.join())
   await expect(
     'SELECT decode(value) FROM later AS record ORDER BY record."offset"',
     ['a line'],
@@ -100,7 +100,7 @@ test('a derived query keeps a selected field as a field', async () => {
   await create('source', [reading(1), reading(2)])
   const sql = 'SELECT recordKey, recordOffset, key, timestamp, value * 2 AS value FROM source WHERE value > 2'
   await api.call('POST /derived-topics', { name: 'doubled', sql })
-  await eventually('the row', async () => (await rowsOf(api, 'FROM doubled')).length > 0, 60_000)
+  await eventually('the row', async () => (await rowsOf(api, 'FROM doubled')).length > 0)
   const message = '{"recordOffset":1,"key":"field 2","timestamp":"2020-03-02T10:00:00Z","value":5.0}'
   await expect(`SELECT decode(recordKey), decode(recordValue), recordTimestamp > '2021-01-01', value FROM doubled`, [
     'k1',
@@ -116,12 +116,12 @@ test('the current state and an erasure tell the key of the record from the field
   const current = 'SELECT decode(recordKey), key, "offset" FROM current.states ORDER BY 1'
   await expect(current, ['k0', 'field 3', 30], ['k1', 'field 2', 20])
   const stored = async () => (await api.call('GET /sql/tables/:name', { name: 'current.states' })).columns.map(({ name }) => name)
-  await eventually('the table', async () => ((await tableOf('states')).current?.rows ?? 0) === 2, 60_000)
+  await eventually('the table', async () => ((await tableOf('states')).current?.rows ?? 0) === 2)
   assert.deepEqual((await stored()).slice(-4), ['offset', 'timestamp', 'key', 'value'])
   const preview = async (where: string) => (await api.call('POST /topics/:topic/erasures/preview', { topic: 'states', where })).records
   assert.deepEqual([await preview('"offset" = 20'), await preview('"offset" = 1'), await preview('record."offset" = 1')], [1, 0, 1])
   await api.call('POST /topics/:topic/erasures', { topic: 'states', where: `key = 'field 2'` })
-  await eventually('the erasure', async () => (await rowsOf(api, current)).length === 1, 60_000)
+  await eventually('the erasure', async () => (await rowsOf(api, current)).length === 1)
   await expect('SELECT id FROM states ORDER BY recordOffset', [1], [3])
 })
 
@@ -130,7 +130,7 @@ test('other programs append fields, or keys and values, and merge the files', { 
   t.after(() => reader.close())
   const configs = { 'bayou.table.poll.interval.ms': '200' }
   const numbered = (topic: string, offset: number) =>
-    eventually('the offset', async () => (await rowsOf(api, `SELECT max(recordOffset) FROM ${topic}`))[0]![0] === offset, 60_000)
+    eventually('the offset', async () => (await rowsOf(api, `SELECT max(recordOffset) FROM ${topic}`))[0]![0] === offset)
   await create('shared', [{ offset: 10, value: 1.5 }], configs)
   await reader.ask({ op: 'insert-select', table: pathOf('shared'), sql: 'SELECT 0::BIGINT AS "offset", 2.5::DOUBLE AS "value"' })
   await numbered('shared', 1)
@@ -144,6 +144,21 @@ test('other programs append fields, or keys and values, and merge the files', { 
   await reader.ask({ op: 'insert-select', table: pathOf('plain'), sql: `SELECT 'k'::BLOB AS "key", 'hello'::BLOB AS "value"` })
   await numbered('plain', 1)
   await expect('SELECT decode(key), decode(value) FROM plain ORDER BY "offset"', ['k0', '{"id":1}'], ['k', 'hello'])
+})
+
+test('a current-state table has the names and the local times of its topic', { skip: noDeltaReaders }, async t => {
+  const reader = new DeltaReader()
+  t.after(() => reader.close())
+  await create('shifts', [{ timestamp: '2026-03-01 23:30:00', value: 1 }], { 'bayou.current.table': 'true' })
+  await eventually('the table', async () => (await tableOf('shifts')).current?.rows === 1)
+  const sql = 'SELECT typeof(timestamp), timestamp::VARCHAR, value, decode(recordKey) FROM {}'
+  const rows = [['TIMESTAMP', '2026-03-01 23:30:00', 1, 'k0']]
+  assert.deepEqual(await reader.query('duckdb', `${broker.store}/current/shifts`, sql), rows)
+  await flush('shifts', { timestamp: '2026-03-01 23:30:00', value: 1 })
+  for (const name of ['shifts WHERE recordOffset = 1', 'current.shifts']) await expect(sql.replace('{}', name), ...rows)
+  await api.call('POST /derived-topics', { name: 'starts', sql: 'SELECT recordKey, timestamp, value FROM shifts WHERE recordOffset = 0' })
+  await eventually('the row', async () => (await rowsOf(api, 'FROM starts')).length > 0)
+  assert.deepEqual(await reader.query('duckdb', pathOf('starts'), sql), rows)
 })
 
 test('SQL sees further fields of a topic with fixed columns', async () => {

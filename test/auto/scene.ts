@@ -48,6 +48,7 @@ export class Scene {
   readonly sent: (Buffer | null)[] = []
   broker!: TestBroker
   id = ''
+  #starts = 0
   gate: Gate = () => undefined
   sharesFiles = true
   merges = false
@@ -69,7 +70,9 @@ export class Scene {
     return scene.env.run(run())
   }
 
+  /** A broker that is still running never gets another answer from the store, as if it had been killed. */
   async start(): Promise<void> {
+    const starts = ++this.#starts
     this.broker = await TestBroker.start(this.env, this.store, {
       options: {
         cacheBytes: 0,
@@ -78,7 +81,7 @@ export class Scene {
       },
       parquet: this.parquet,
       pollIntervalMs: 1000,
-      gate: (operation, key) => this.gate(operation, key),
+      gate: (operation, key) => (starts === this.#starts ? this.gate(operation, key) : new Promise(() => {})),
       start: deps => {
         const configOf: typeof deps.configOf = topic => ({ ...deps.configOf(topic), ...JSON.parse(topic.configs['settings'] ?? '{}') })
         return StorageEngine.start({ ...deps, schemas: this.registry, configOf }, { host: 'test' })
@@ -151,7 +154,7 @@ export class Scene {
   /** Consumers get what was sent, and at each version all files have the types of the table. */
   async assertValid(): Promise<void> {
     const partition = this.sharesFiles ? { partitionColumn: 0 } : {}
-    const { batches } = await this.parquet.decode({ file: await this.files(), fromOffset: 0, maxBytes: 1e8, ...partition })
+    const { batches } = await this.parquet.decode({ file: await this.files(), fromOffset: 0, maxBytes: 1e9, ...partition })
     const got = batches.flatMap(batch => recordsOf(batch)).map(({ value }) => (value === null ? null : Buffer.from(value)))
     assert.deepEqual(got, this.sent)
     // With a short retention, earlier versions have lost their files.

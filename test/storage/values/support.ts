@@ -8,7 +8,7 @@ import { withValueFields } from '../../../storage/delta/value-columns.ts'
 import type { FlushedShard } from '../../../storage/flush/table-position.ts'
 import { TypedEncoding, columnsOf } from '../../../storage/flush/typed-encoding.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
-import { footerOf } from '../../../storage/parquet/format/footer.ts'
+import { footerOf, topicFooter } from '../../../storage/parquet/format/footer.ts'
 import { readTypedRows, typedSchemaOf } from '../../../storage/parquet/format/typed-reader.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { Hint } from '../../../storage/values/json-forms/hints.ts'
@@ -99,7 +99,7 @@ export class JsonTable {
 }
 
 export function rowGroupsOf(file: Uint8Array): { rows: number; leaves: readonly LeafValues[] }[] {
-  const footer = footerOf(file)
+  const footer = footerOf(file, topicFooter)
   return footer.rowGroups.map(group => {
     const { leaves } = readTypedRows(footer, group, typedSchemaOf(footer).leaves, ({ start, end }) => file.subarray(start, end))!
     return { rows: group.rows, leaves }
