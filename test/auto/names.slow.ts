@@ -151,14 +151,14 @@ test('a current-state table has the names and the local times of its topic', { s
   t.after(() => reader.close())
   await create('shifts', [{ timestamp: '2026-03-01 23:30:00', value: 1 }], { 'bayou.current.table': 'true' })
   await eventually('the table', async () => (await tableOf('shifts')).current?.rows === 1)
-  const sql = 'SELECT typeof(timestamp), timestamp::VARCHAR, value, decode(recordKey) FROM {}'
+  const sql = 'SELECT typeof(timestamp), timestamp::VARCHAR, value, decode(key) FROM {}'
   const rows = [['TIMESTAMP', '2026-03-01 23:30:00', 1, 'k0']]
   assert.deepEqual(await reader.query('duckdb', `${broker.store}/current/shifts`, sql), rows)
   await flush('shifts', { timestamp: '2026-03-01 23:30:00', value: 1 })
   for (const name of ['shifts WHERE recordOffset = 1', 'current.shifts']) await expect(sql.replace('{}', name), ...rows)
-  await api.call('POST /derived-topics', { name: 'starts', sql: 'SELECT recordKey, timestamp, value FROM shifts WHERE recordOffset = 0' })
-  await eventually('the row', async () => (await rowsOf(api, 'FROM starts')).length > 0)
-  assert.deepEqual(await reader.query('duckdb', pathOf('starts'), sql), rows)
+  await api.call('POST /derived-topics', { name: 'starts', sql: 'SELECT recordKey, timestamp, value FROM shifts' })
+  await eventually('the row', async () => (await rowsOf(api, 'FROM starts')).length === 2)
+  assert.deepEqual(await reader.query('duckdb', pathOf('starts'), sql), [...rows, ...rows])
 })
 
 test('SQL sees further fields of a topic with fixed columns', async () => {

@@ -28,6 +28,15 @@ test('the names of the first rows outlast swaps, merges and restarts', () =>
     scene => (scene.merges = true),
   ))
 
+test('two versions in quotes among numbers stay two values, and other numbers in quotes stay numbers', () =>
+  Scene.run({ values }, async scene => {
+    await scene.flush('{"version":2,"price":2}')
+    await scene.flush('{"version":"2.1","price":"2.10"}', '{"version":"2.10","price":"2.10"}', '{"version":"3.0","price":"2.5"}')
+    await scene.env.clock.sleep(120_000)
+    assert.deepEqual(await scene.column('version'), ['2', '2.1', '2.10', '3.0'])
+    assert.deepEqual(await scene.column('price'), [2, 2.1, 2.1, 2.5])
+  }))
+
 test('a table keeps its names if its first rows have no fields, or while the cluster can roll back', async () => {
   await Scene.run({ values }, async scene => {
     await scene.flush('text')

@@ -21,3 +21,19 @@ export function moneyType(text: string): LeafType | null {
 export function isCode(text: string): boolean {
   return text.length <= 40 && /\d/.test(text) && /^(?:[\w.-]+|[\dA-Z -]+)$/.test(text) && !/^[\d.]+[a-z]{1,3}$/.test(text)
 }
+
+const FRACTIONS_MAX = 1000
+
+/** Remembers the first fractions in quotes that a column has had in a file. */
+export class QuotedFractions {
+  /** By the text without its last zeros. */
+  readonly #spellings = new Map<string, string>()
+
+  /** Whether an earlier text was the same fraction with another number of places. `"2.0"` is no fraction. */
+  isRespelled(text: string): boolean {
+    const shortest = text.length > 40 ? undefined : /^(\d+\.\d*[1-9])0*$/.exec(text)?.[1]
+    if (shortest === undefined) return false
+    if (this.#spellings.size < FRACTIONS_MAX) this.#spellings.getOrInsert(shortest, text)
+    return (this.#spellings.get(shortest) ?? text) !== text
+  }
+}

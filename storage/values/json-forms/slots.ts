@@ -22,7 +22,7 @@ import { IdKeys } from './id-keys.ts'
 import { hasOnlyIds, hasScalar, treeOf } from './json-tree.ts'
 import type { JsonValue } from './json-tree.ts'
 import { clockReader, isNumeric, newScan, readMoney, scalarReader, scalarType, scanTime, shortText } from './scalar-readers.ts'
-import { isCode, isMoney, moneyType } from './quoted-values.ts'
+import { isCode, isMoney, moneyType, QuotedFractions } from './quoted-values.ts'
 import { Slot, newMember } from './slot.ts'
 import type { Member } from './slot.ts'
 import { holds, strayShape } from './strays.ts'
@@ -283,11 +283,17 @@ export class Slots {
     }
   }
 
-  /** Numbers in quotes may be texts, such as zip codes. So they count for STRING too, although the numeric column holds them. */
+  /**
+   * Numbers in quotes may be texts, such as zip codes. So they count for STRING too, although the numeric column holds them. Two that
+   * it cannot tell apart, such as the versions `"2.1"` and `"2.10"`, count as codes.
+   */
   #watchNumbers(slot: Slot): void {
-    slot.countKind = (bytes, _start, end) => {
+    const fractions = this.#hasNewRules ? new QuotedFractions() : null
+    slot.countKind = (bytes, start, end) => {
       // `"NaN"` and the infinities end in a letter.
-      if (bytes[end - 2]! <= 0x39) this.#schema.candidates.countQuoted(slot.node)
+      if (bytes[end - 2]! > 0x39) return
+      this.#schema.candidates.countQuoted(slot.node)
+      if (fractions?.isRespelled(bytes.toString('latin1', start + 1, end - 1)) === true) this.#schema.candidates.count(slot.node, codeShape)
     }
   }
 
