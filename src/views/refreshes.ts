@@ -115,7 +115,8 @@ export class Refreshes {
       }
       versions.set(view.name, await calls.run(step))
     }
-    return versions.values().every(version => version === null)
+    // A view may have been deleted since its refresh.
+    return versions.entries().every(([name, version]) => version === null || !this.#kept.has(name))
   }
 
   #dutyOf(kept: Kept): Duty {

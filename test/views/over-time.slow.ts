@@ -81,6 +81,7 @@ test('an erasure leaves no copy in any view, also in one that fails or no longer
       former: 'SELECT mail FROM people',
       broken: `SELECT mail FROM people QUALIFY count(*) OVER () = 2 OR error('too few')`,
       unrelated: 'SELECT id FROM other',
+      deleted: 'SELECT id FROM people',
     }
     for (const [name, query] of Object.entries(queries)) await site.call('POST', '/views', { name, sql: query, everyMs: 24 * HOUR_MS })
     await site.http('GET', '/iceberg/v1/namespaces/views/tables/direct')
@@ -89,6 +90,11 @@ test('an erasure leaves no copy in any view, also in one that fails or no longer
     assert.deepEqual(await copies(), ['above', 'broken', 'direct', 'former'])
 
     const { id } = (await site.api('POST', '/topics/people/erasures', { keys: ['erased'] })).body
+    for (let seconds = 0; (await tableOf(site, 'deleted')).version === 0; seconds++) {
+      assert.ok(seconds < 300, 'the erasure does not refresh the view')
+      await site.world.clock.sleep(1000)
+    }
+    await site.call('DELETE', '/views/deleted')
     for (let minutes = 0; (await site.get(`/topics/people/erasures/${id}`)).endedAt === null; minutes++) {
       assert.ok(minutes < 8, `the erasure does not end: ${site.world.warnings.join('\n')}`)
       await site.world.clock.sleep(MINUTE_MS)
