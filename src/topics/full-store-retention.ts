@@ -2,6 +2,7 @@
  * Applies a shorter retention in a store that is full (docs/internals/adr/0011-what-stays.md). Such a store takes no journal
  * entry and no Delta commit, so the expired files are deleted first. The usual retention check later removes them from the table.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
 import { loadTable, readLogBytes, withoutColumnStats } from '../../storage/delta/load.ts'
@@ -40,8 +41,11 @@ const DELETIONS_AT_ONCE = 16
 /** How long a request waits for its journal entry once the files are deleted. */
 const RECORD_WAIT_MS = 5000
 
-export function keepsNoMore(altered: TopicRecord, before: TopicRecord, config: Config): boolean {
-  return lossBetween(logConfigOfTopic(altered, config), logConfigOfTopic(before, config)) === null
+/** A repeated request changes nothing, and counts too. Tools that send all configs also name the retention when they change another one. */
+export function shortens(altered: TopicRecord, before: TopicRecord, config: Config): boolean {
+  const [next, last] = [logConfigOfTopic(altered, config), logConfigOfTopic(before, config)]
+  const isRepeated = isDeepStrictEqual({ ...altered.configs }, { ...before.configs })
+  return lossBetween(next, last) === null && (isRepeated || lossBetween(last, next) !== null)
 }
 
 /**

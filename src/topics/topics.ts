@@ -32,7 +32,7 @@ import {
 } from '../metadata/metadata-limits.ts'
 import type { ChangeOptions } from '../metadata/metadata-limits.ts'
 import { DeclaredNames } from './declared-names.ts'
-import { expireInFullStore, keepsNoMore } from './full-store-retention.ts'
+import { expireInFullStore, shortens } from './full-store-retention.ts'
 import type { FullStoreParts } from './full-store-retention.ts'
 import { inheritedAfter, withInherited } from './inherited-configs.ts'
 import { newTopic, usedTopic } from './new-topic.ts'
@@ -364,7 +364,7 @@ export class Topics {
       isRecorded ||
       (await journal.append(state => (topicByName(state, name)?.id === topic.id ? proposalOf(build(state)) : []))).kind === 'appended'
     const altered = { ...topic, configs: set.configs, inherited: set.inherited ?? topic.inherited ?? {} }
-    const isShortened = options.namesRetention === true && keepsNoMore(altered, topic, fullStore.config)
+    const isShortened = options.namesRetention === true && shortens(altered, topic, fullStore.config)
     const freed = await expireInFullStore(altered, isShortened, record, fullStore)
     if (freed === 'recorded') return this.#changed(name)
     return freed ?? this.#settled(outcome, name)

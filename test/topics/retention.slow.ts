@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
+import { AlterConfigs } from '../../protocol/messages/33-alter-configs.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { growthPerDay } from '../../src/topics/growth.ts'
 import { Journal } from '../../storage/journal/journal.ts'
@@ -184,7 +185,16 @@ test('on a full store, only a shorter retention deletes the files that a table k
   store.isFull = true
   await assert.rejects(alter('retention.ms', String(2 * DAY_MS)), /The object store is full/)
   await assert.rejects(alter('max.message.bytes', '2000000'), /The object store is full/)
+  const configs = Object.entries({ 'retention.ms': String(DAY_MS), 'max.message.bytes': '2000000' }).map(([name, value]) => ({
+    name,
+    value,
+  }))
+  const { responses } = await client.send(AlterConfigs, 2, {
+    resources: [{ resourceType: 2, resourceName: 't', configs }],
+    validateOnly: false,
+  })
   assert.equal(await files(), 1)
+  assert.match(responses[0]!.errorMessage!, /The object store is full/)
 
   await eventually('the change', () =>
     alter('retention.ms', String(DAY_MS)).then(
