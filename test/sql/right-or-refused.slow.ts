@@ -501,6 +501,19 @@ test('an alias does not hide a field without a column', async () => {
   await expect('SELECT "offset" AS id FROM blocked WHERE id = 7', [0])
 })
 
+test('a subquery is sorted by its own field without a column, not by that of the outer query', async () => {
+  await create('senders', ['{"email":"a"}'])
+  await create('receivers', ['{"email":"m"}', '{"email":"z"}', '{"email":"c"}'], { 'bayou.value.format': 'bytes' })
+  await expect('SELECT (SELECT "offset" FROM receivers ORDER BY email DESC LIMIT 1) FROM senders', [1])
+})
+
+test('a comparison of a flag with true does not pass over a word such as yes', async () => {
+  await create('consents', ['{"given":1}', '{"given":0}', '{"given":"Yes"}'])
+  const preview = api.call('POST /topics/:topic/erasures/preview', { topic: 'consents', where: 'given = true' })
+  await refused(preview, 422, 'INCOMPLETE', /given is not always true or false: "Yes"/)
+  await expect('SELECT count(*), sum(given)::INT FROM consents WHERE given >= 0', [2, 1])
+})
+
 test('a text that is only tested for being a number stays a text elsewhere', async () => {
   await create('zips', ['{"zip":"00501"}', '{"zip":"99999"}', '{"zip":"1000"}'])
   await expect('SELECT min(zip), max(zip) FROM zips WHERE zip <> 0', ['00501', '99999'])

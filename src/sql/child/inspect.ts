@@ -82,8 +82,12 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
     const text = stringOf(node) ?? (typeof node['name'] === 'string' ? node['name'] : undefined)
     if (text !== undefined) (/^(STRUCT|ARRAY)_EXTRACT$/.test(String(above.at(-1)?.type)) ? names : texts).add(text)
     // Only a key of ORDER BY prefers an alias to a column.
-    const isSortKey = above.at(-2)?.type === 'ORDER_MODIFIER' && 'modifiers' in above.at(-3)!
-    if (parts.length === 1) (isSortKey ? sortKeys : above.some(outer => 'subquery' in outer) ? unsure : bare).add(parts[0]!)
+    const sorted = above.at(-2)?.type === 'ORDER_MODIFIER' && 'modifiers' in above.at(-3)! ? above.at(-3) : undefined
+    if (parts.length === 1) {
+      const mayBeOuter = above.some(outer => 'subquery' in outer) && !(sorted && hasAlias(sorted, parts[0]!))
+      const kind = mayBeOuter ? unsure : sorted ? sortKeys : bare
+      kind.add(parts[0]!)
+    }
     if (parts.length > 1 && folded(parts[0]!) === recordAlias) record.add(folded(parts[1]!))
     if (parts.length > 0 && functionOf(above.at(-2) ?? {}) === 'decode') record.add(folded(parts.at(-1)!))
     if (node.type === 'BASE_TABLE') tables.add(folded(alias ?? node.qualified_name!.path!.at(-1)!))
@@ -107,6 +111,10 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
     hasPattern,
     isSummary,
   }
+}
+
+function hasAlias(query: Node, name: string): boolean {
+  return ((query['select_list'] ?? []) as readonly Node[]).some(({ alias = '' }) => folded(alias) === folded(name))
 }
 
 /** Whether `path` names a common table expression. `recurring.NAME` stands for all rows that a recursive one has produced so far. */

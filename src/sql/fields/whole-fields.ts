@@ -35,6 +35,9 @@ export interface FieldSource extends FieldRules {
   watched?(field: Field, value: string, result: string): string
 }
 
+/** The words that DuckDB casts to BOOLEAN. */
+const FLAG_WORDS = ['true', 'false', 't', 'f', 'yes', 'no', 'y', 'n'].map(literal).join(', ')
+
 /** `types` has other types for some fields, by their ids. */
 export function shapeOf(fields: readonly Field[], rules: FieldRules, types?: ReadonlyMap<string, DeltaType>): DeltaField[] {
   return fields.map(field => {
@@ -101,7 +104,7 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
       return toNumber(value, from, { type: 'DOUBLE', mayRound: true, takesCodes: true, word: wordFor(reading, 'DOUBLE') }, fail)
     // The plan does not tell a comparison with 1 from one with true.
     if (reading === 'filtered' && !isNumeric(from))
-      return `CASE WHEN lower(${value}::VARCHAR) IN ('true', 'false') THEN ${fail} ELSE ${toNumber(value, from, { type: common, word: 'NULL' }, fail)} END`
+      return `CASE WHEN lower(${value}::VARCHAR) IN (${FLAG_WORDS}) THEN ${fail} ELSE ${toNumber(value, from, { type: common, word: 'NULL' }, fail)} END`
     if (reading === undefined || reading === 'filtered') {
       const isSame = typeText(partShape(part, source)) === typeText(type)
       return common !== '' ? toType(value, from, common, fail) : isSame ? value : fail
