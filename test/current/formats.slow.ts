@@ -144,6 +144,16 @@ testFrom('auto', 'a time keeps its column when texts take the name, if its recor
   await topic.expectRight('id, note', [[1, 'now'], ...rows])
 })
 
+testFrom('auto', 'a date and a text that looks like money stay in their columns as these widen, if their record has left', async topic => {
+  await topic.write(1, { due: '2026-03-01', version: '2.10' })
+  await topic.trim(1)
+  await topic.write(2, { due: '2026-03-02 10:00:00', version: '2.10.1' })
+  await topic.expectRight('due::VARCHAR, version', [
+    ['2026-03-01 00:00:00', '2.10'],
+    ['2026-03-02 10:00:00', '2.10.1'],
+  ])
+})
+
 testFrom('auto', 'a column of the envelope that outlasts the format auto is no column of a flattened row', async topic => {
   await topic.write(1, { ...changes(1, 10), before: { id: 1 } })
   await topic.write(1, changes(1, 20))

@@ -6,6 +6,7 @@ import type { Metadata } from '../../../storage/delta/actions.ts'
 import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/json-text.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { shapeName } from '../../../storage/values/field-node.ts'
+import { isMoney } from '../../../storage/values/json-forms/quoted-values.ts'
 import type { LeafType } from '../../../storage/values/leaf-column.ts'
 import { schemaColumn } from '../../../storage/values/value-fields.ts'
 import { widestOf } from '../../../storage/values/wider-types.ts'
@@ -133,7 +134,12 @@ function winnersAmong(stored: readonly DeltaField[], wanted: ReadonlyMap<string,
 function shapeNameOf(type: DeltaType): string {
   if (type.kind === 'array') return `list_${shapeNameOf(type.element)}`
   if (type.kind === 'map') return `map_${shapeNameOf(type.key)}_${shapeNameOf(type.value)}`
-  return type.kind === 'struct' ? type.kind : shapeName(type.name as LeafType)
+  return type.kind === 'struct' ? type.kind : shapeName(leafTypeOf(type.name))
+}
+
+/** Local times are of the same type as others when the topic's columns widen or get their names. */
+function leafTypeOf(name: string): LeafType {
+  return name === 'timestamp_ntz' ? 'timestamp' : (name as LeafType)
 }
 
 /**
@@ -177,13 +183,16 @@ export function storedValue({ field, from, winner }: NextColumn): string {
 
 /**
  * Types whose values have exactly one text form, so they can widen to string. A time or a fraction could get a text that was never sent.
+ * Amounts in quotes had the places of their column, so they widen too.
  */
 const exactAsText: ReadonlySet<string> = new Set(['integer', 'long', 'boolean'])
 
 function isWidening(from: DeltaType, to: DeltaType): boolean {
   if (from.kind === 'primitive' && to.kind === 'primitive') {
-    if (from.name === to.name) return true
-    return to.name === 'string' ? exactAsText.has(from.name) : widestOf(from.name as LeafType, to.name as LeafType) === to.name
+    const [before, after] = [leafTypeOf(from.name), leafTypeOf(to.name)]
+    if (before === after) return true
+    if (after !== 'string') return widestOf(before, after) === after
+    return exactAsText.has(before) || isMoney({ type: before, isDeclared: false })
   }
   if (from.kind === 'array' && to.kind === 'array') return isWidening(from.element, to.element)
   if (from.kind === 'map' && to.kind === 'map') return isWidening(from.key, to.key) && isWidening(from.value, to.value)
