@@ -51,7 +51,7 @@ export async function unreachedCopies(
     ...(link === undefined ? [] : [`The source of the link ${link.name} (${link.bootstrap}).`]),
     'Snapshots and replicas of the store.',
     'Copies that consumers, promoted mirrors and readers of the table have made, also in other topics such as those for dead letters.',
-    'Names of columns, except for fields inside JSON objects that only erased records had, if their topic kept its leader.',
+    'Names of columns. Those of fields inside JSON objects that only erased records had are usually dropped, so check the table.',
     ...softDeleted.map(
       ({ id, deletion }) => `The deleted topic ${id} of the same name, which is kept until ${new Date(deletion.untilMs).toJSON()}.`,
     ),

@@ -2,12 +2,14 @@
  * The erasure calls that the leader of a shard handles. The first shard changes the table on behalf of all shards. Each call can be
  * repeated, also on a new leader. An erasure's *order* is the stored object that says which records to erase.
  */
+import { lossesOf } from '../current/losses.ts'
 import { erasedAppId } from '../delta/app-ids.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import { stateOf } from '../delta/table-state.ts'
 import type { ReadFlush } from '../flush/read-flushes.ts'
 import type { Handlers } from '../flush/shard-calls.ts'
 import { deleteErasedPublications } from '../iceberg/publications.ts'
+import type { TopicRecord } from '../journal/entries.ts'
 import type { ErasureProgress } from '../journal/erasures.ts'
 import type { Backfill } from '../maintenance/backfill/backfill.ts'
 import type { TableMaintenance } from '../maintenance/table-maintenance.ts'
@@ -63,6 +65,7 @@ export interface ErasureCalls extends ErasureFlush {
 }
 
 export interface ErasedShard extends RemovalShard {
+  readonly record: Pick<TopicRecord, 'id' | 'partitions'>
   readonly config: Pick<TopicLogConfig, 'pollIntervalMs'>
   readonly logs: readonly StoredPartitionLog[]
   readonly maintenance: RemovalShard['maintenance'] & Pick<TableMaintenance, 'upkeep' | 'urgentStep'>
@@ -138,11 +141,19 @@ export class ShardErasures {
     const { backfill, maintenance, currentMaintainer } = this.#shard
     const paths = await known.removal.unfilledColumns()
     if (paths === null) return 'more'
+    if (paths.length > 0 && (await this.#mayHaveOutlivedRows(known.order))) return 'clean'
     if (!(known.isDropping ||= paths.length > 0)) return 'clean'
     if (await maintenance.urgentStep(() => backfill.drop(paths))) return 'more'
     await currentMaintainer?.catchUp()
     known.isDropping = false
     return 'clean'
+  }
+
+  /** Rows of the current-state table whose records have left the topic cannot get other columns, and may fill those that no record does. */
+  async #mayHaveOutlivedRows({ positions }: ErasureOrder): Promise<boolean> {
+    const { table, record, currentMaintainer } = this.#shard
+    if (lossesOf(stateOf(table), record, positions).every(loss => loss === 'compaction')) return false
+    return ((await currentMaintainer?.withLog(log => log.read())) ?? null) !== null
   }
 
   async #erasure(id: Uuid): Promise<Known> {

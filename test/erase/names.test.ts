@@ -11,10 +11,14 @@ import { send, simulated, tableAt } from './support.ts'
 runSchemaJobsInline()
 
 /** Flushes each value by itself, erases the first, and returns the table's metadata. */
-async function afterErasure(env: SimEnv, values: readonly string[]) {
+async function afterErasure(env: SimEnv, values: readonly string[], backfillBytesMax = Infinity) {
   const site = await new Site(env).start({
     start: deps => {
-      const configOf: typeof deps.configOf = topic => ({ ...deps.configOf(topic), values: { format: 'auto', columnsMax: 200 } })
+      const configOf: typeof deps.configOf = topic => ({
+        ...deps.configOf(topic),
+        backfillBytesMax,
+        values: { format: 'auto', columnsMax: 200 },
+      })
       return StorageEngine.start({ ...deps, configOf }, { host: 'test' })
     },
   })
@@ -45,3 +49,9 @@ for (const values of [
     const { metadata } = await afterErasure(env, values)
     assert.deepEqual([metadata.schemaString.includes('redfox'), typingOf(metadata)!.epoch], [true, 0])
   })
+
+simulated('a table that is too large for a swap keeps the name, and is not left waiting for one', async env => {
+  const { metadata } = await afterErasure(env, ['{"points":{"redfox":5}}', '{"points":{"bluejay":7}}'], 1)
+  const { swap, problem } = typingOf(metadata)!
+  assert.deepEqual([metadata.schemaString.includes('redfox'), swap, problem], [true, undefined, undefined])
+})

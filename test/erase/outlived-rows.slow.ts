@@ -87,6 +87,21 @@ test('rows leave a file that has a column which the table has lost', async () =>
   assert.deepEqual(rows, [['ann'], ['cid']])
 })
 
+test('the rows keep an object of which only an erased record had a member', async () => {
+  const api = apiAt(broker.http)
+  const topic = await newTopic(api, 1, { 'bayou.current.table': 'true' })
+  const cities = async () => (await json<{ rows: unknown[] }>('sql', `SELECT address.city FROM current."${topic}" ORDER BY 1`)).rows
+  await run(`produce ${topic} -K |`, 'ann|{"address":{"city":"Oslo"}}\n')
+  await cities()
+  await patiently('an upsert', async () => (await api.call('GET /topics/:topic/table', { topic })).current?.rows === 1)
+  await run(`topics trim ${topic} --before 1 --yes`)
+  await patiently('the record to leave', async () => (await json<{ rows: unknown[] }>('sql', `FROM topics."${topic}"`)).rows.length === 0)
+  await run(`produce ${topic} -K |`, 'ben|{"address":{"city":"Bern","floor":2}}\ncid|{"address":{"city":"Rome"}}\n')
+  const { id } = await api.call('POST /topics/:topic/erasures', { topic, keys: ['ben'] })
+  await patiently('the rows to leave', async () => (await api.call('GET /topics/:topic/erasures/:id', { topic, id })).step !== 'rows')
+  assert.deepEqual(await cities(), [['Oslo'], ['Rome']])
+})
+
 test('a restore finds an older row of an erased key, whose record neither the backup nor the topic has', async t => {
   const api = apiAt(broker.http)
   const [topic, target] = [await newTopic(api, 1, { 'bayou.current.table': 'true' }), await freshStore()]

@@ -176,6 +176,11 @@ export class Backfill {
   async drop(paths: readonly ColumnPath[]): Promise<boolean> {
     this.#unwanted = [...this.#unwanted, ...paths]
     if (this.#unwanted.length > 0) await this.advance()
+    // A swap that cannot be made is withdrawn. It would hold up other backfills and the current-state table.
+    if (this.#unwanted.length > 0 && this.state === 'done') {
+      this.#unwanted = []
+      await this.advance()
+    }
     return this.#unwanted.length > 0 && this.state === 'more'
   }
 
