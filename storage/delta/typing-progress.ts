@@ -10,7 +10,7 @@ import type { RecordFormats } from '../values/value-formats.ts'
 import type { Metadata } from './actions.ts'
 import type { TableFile } from './table-file.ts'
 import { isTyped, marksIn, stalenessUnder, typingOf } from './typing.ts'
-import { valueFieldsOf } from './value-columns.ts'
+import { takenNamesOf, valueFieldsOf } from './value-columns.ts'
 import { namesOf } from './schema.ts'
 
 export interface TypingProgress {
@@ -66,7 +66,7 @@ export function wantedNames(metadata: Metadata, config: RecordFormats | undefine
   const names = namesOf(metadata)
   if (config === undefined || config.format === 'bytes') return names === '' ? undefined : ''
   if (config.fieldNames === undefined || !hasValueColumns(valueFieldsOf(metadata))) return undefined
-  const wanted = namesFor([...yieldedParts(names), ...config.fieldNames.filter(name => !metadata.partitionColumns.includes(name))])
+  const wanted = namesFor([...yieldedParts(names), ...config.fieldNames.filter(name => !takenNamesOf(metadata).includes(name))])
   return wanted === names ? undefined : wanted
 }
 

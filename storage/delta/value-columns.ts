@@ -49,6 +49,11 @@ export function addedValueColumnOf(metadata: Metadata): string | undefined {
   return column?.type === 'binary' && statedOwner(column) === null ? internalName(names, 'value') : undefined
 }
 
+/** The names of the record's parts that no field can get, because a column must keep them. */
+export function takenNamesOf(metadata: Metadata): string[] {
+  return [...metadata.partitionColumns, ...(addedValueColumnOf(metadata) === undefined ? [] : ['value'])]
+}
+
 /** The names of a table as queries see it: an `addedValueColumnOf` does not take the name of the message. */
 export function queriedNamesOf(metadata: Metadata): RecordNames {
   const names = namesOf(metadata)

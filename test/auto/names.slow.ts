@@ -161,6 +161,20 @@ test('a current-state table has the names and the local times of its topic', { s
   assert.deepEqual(await reader.query('duckdb', pathOf('starts'), sql), [...rows, ...rows])
 })
 
+test('a field does not get the name of a column value that another program has added', { skip: noDeltaReaders }, async t => {
+  const reader = new DeltaReader()
+  t.after(() => reader.close())
+  await create('taken', [{ id: 1 }], { 'bayou.table.poll.interval.ms': '200' })
+  await flush('taken', { value: 5, key: 'a' })
+  await reader.ask({ op: 'insert-select', table: pathOf('taken'), sql: `SELECT 'hello'::BLOB AS "value"` })
+  await eventually('the offset', async () => (await rowsOf(api, 'SELECT max(recordOffset) FROM taken'))[0]![0] === 2, 60_000)
+  assert.match((await tableOf('taken')).notices.map(({ text }) => text).join(), /bayou\.value\.field\.names=key$/)
+  await alter('taken', { 'bayou.value.field.names': 'key,value' })
+  await eventually('the swap', async () => (await columnsOf('taken')).includes('recordKey'), 60_000)
+  assert.deepEqual((await columnsOf('taken')).slice(-3), ['value_value', 'key', 'value'])
+  await expect('SELECT decode(recordValue) FROM taken ORDER BY recordOffset', ['{"id":1}'], ['{"value":5,"key":"a"}'], ['hello'])
+})
+
 test('SQL sees further fields of a topic with fixed columns', async () => {
   await create('frozen', [{ id: 1 }], { 'bayou.value.columns': 'fixed' })
   const before = await columnsOf('frozen')

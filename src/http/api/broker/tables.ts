@@ -34,7 +34,7 @@ import { invalid } from '../kafka/calls.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf, topicOf } from '../kafka/partitions.ts'
 import { partNamed, yieldedParts } from '../../../../storage/record-names.ts'
-import { valueFieldsOf } from '../../../../storage/delta/value-columns.ts'
+import { takenNamesOf, valueFieldsOf } from '../../../../storage/delta/value-columns.ts'
 import { prefixedFieldsIn } from '../../../../storage/values/value-fields.ts'
 import { isAuto } from '../../../../storage/values/value-formats.ts'
 import { FIELD_NAMES } from '../../../topics/topic-configs.ts'
@@ -59,7 +59,7 @@ function namingNotices(topic: TopicRecord, state: TableState | null, { broker }:
   if (state === null || isAttached(topic)) return []
   const { metadata } = state
   const { values } = formatsOf(topic, broker.config)
-  const settled = [...yieldedParts(namesOf(metadata)), ...metadata.partitionColumns, ...(isAuto(values) ? (values!.fieldNames ?? []) : [])]
+  const settled = [...yieldedParts(namesOf(metadata)), ...takenNamesOf(metadata), ...(isAuto(values) ? (values!.fieldNames ?? []) : [])]
   const fields = prefixedFieldsIn(valueFieldsOf(metadata)).filter(field => !settled.includes(partNamed(field)!))
   if (fields.length === 0 || values === undefined || values.format === 'bytes') return []
   const names = new Set([...(values.fieldNames ?? []), ...fields.map(partNamed)])
