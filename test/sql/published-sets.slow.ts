@@ -44,7 +44,7 @@ function canonical(value: unknown, isJson = false): unknown {
     return Object.fromEntries(Object.entries(value).flatMap(([name, member]) => (member === null ? [] : [[name, canonical(member)]])))
   if (typeof value === 'number' || /^-?\d+(\.\d+)?$/.test(String(value))) return Number(value).toPrecision(10)
   // A text column has a boolean among its texts as a text.
-  return value === null ? null : String(value as string | boolean).replace(/^(\d{4}-.*T.*)Z$/, '$1')
+  return typeof value === 'string' ? value.replace(/^(\d{4}-.*T.*)Z$/, '$1') : value === null ? null : JSON.stringify(value)
 }
 
 const sorted = (rows: unknown[][], types: string[]) =>
