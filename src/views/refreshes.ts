@@ -46,7 +46,7 @@ export class Refreshes {
   readonly #kept = new Map<string, Kept>()
   /** One query runs at a time. */
   readonly #turns = new Serial()
-  /** By erasure, and then by view: the version before which its table is yet to be deleted, or null if nothing is left to do. */
+  /** By erasure, and then by the revision of a view: the version before which its table is yet to be deleted, or null if nothing is left to do. */
   readonly #erased = new Map<string, Map<string, number | null>>()
 
   constructor(parts: ViewParts, hostOf: (signal: AbortSignal) => ViewHost, scope: Scope) {
@@ -98,13 +98,14 @@ export class Refreshes {
     // An erasure that finds further rows begins again, with another version.
     const versions = this.#erased.getOrInsert(`${id} ${tableVersion}`, new Map())
     const topic = storedTopic(state, topicId)?.name.toLowerCase()
+    let isDone = true
     for (const view of withSourceViews(state, state.views.values())) {
       const kept = this.#kept.get(view.name)
-      if (kept === undefined || versions.get(view.name) === null) continue
+      if (kept === undefined || versions.get(view.revision) === null) continue
       const { table, calls } = kept
       const step = async (): Promise<number | null> => {
         if (view.everyMs === undefined) return await table.dropIfUnwanted(signal).then(() => null)
-        const version = versions.get(view.name)
+        const version = versions.get(view.revision)
         if (version != null) return (await table.deleteHistory(version)) ? null : version
         await table.read()
         // A refresh that is under way may have read the topic, although no version has so far.
@@ -113,10 +114,11 @@ export class Refreshes {
         await this.#refresh(kept, signal, { isForced: true, isErasure: true })
         return await table.markErased(signal)
       }
-      versions.set(view.name, await calls.run(step))
+      const left = await calls.run(step)
+      versions.set(view.revision, left)
+      isDone &&= left === null
     }
-    // A view may have been deleted since its refresh.
-    return versions.entries().every(([name, version]) => version === null || !this.#kept.has(name))
+    return isDone
   }
 
   #dutyOf(kept: Kept): Duty {

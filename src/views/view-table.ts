@@ -41,7 +41,7 @@ interface Change {
   readonly outcome: Omit<Outcome, 'revision' | 'hasMessages'>
   readonly messages: readonly string[]
   /** Replace all files. Without them, the rows stay. */
-  readonly adds?: readonly AddFile[] | undefined
+  readonly adds?: readonly AddFile[]
   readonly fields?: readonly DeltaField[]
 }
 
@@ -175,7 +175,8 @@ export class ViewTable {
       const isKnown = last?.revision === view.revision && last.failure === code
       if (isKnown && !isErasure && (await readMessages(this.#store, view.name, last))[0] === text) return true
       const outcome = { failure: code, origins, result: isErasure ? undefined : last?.result }
-      return await commit({ outcome, messages: [text], adds: isErasure ? [] : undefined })
+      // The names of columns may be values too, as those of a PIVOT are.
+      return await commit({ outcome, messages: [text], ...(isErasure && { adds: [], fields: [] }) })
     }
   }
 

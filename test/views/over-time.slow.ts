@@ -70,7 +70,7 @@ test('many refreshes leave a small table and a small log, and the catalog has on
     assert.equal((await tableOf(site, 'clock')).rows, 3)
   }))
 
-test('an erasure leaves no copy in any view, also in one that fails or no longer reads the topic', () =>
+test('an erasure leaves no copy in any view, also in one that fails, no longer reads the topic, or is deleted meanwhile', () =>
   inWorld(1, async (site, store) => {
     const SECRET = 'a-secret@example.org'
     for (const topic of ['people', 'other']) await site.create(topic)
@@ -80,14 +80,16 @@ test('an erasure leaves no copy in any view, also in one that fails or no longer
       above: 'FROM views.direct',
       former: 'SELECT mail FROM people',
       broken: `SELECT mail FROM people QUALIFY count(*) OVER () = 2 OR error('too few')`,
+      pivoted: 'PIVOT (SELECT id, mail FROM people) ON mail USING count(*)',
+      pivoted_broken: `PIVOT (SELECT id, mail FROM people QUALIFY count(*) OVER () = 2 OR error('too few')) ON mail USING count(*)`,
       unrelated: 'SELECT id FROM other',
       deleted: 'SELECT id FROM people',
     }
     for (const [name, query] of Object.entries(queries)) await site.call('POST', '/views', { name, sql: query, everyMs: 24 * HOUR_MS })
-    await site.http('GET', '/iceberg/v1/namespaces/views/tables/direct')
+    for (const name of ['direct', 'pivoted']) await site.http('GET', `/iceberg/v1/namespaces/views/tables/${name}`)
     await site.call('PATCH', '/views/former', { sql: 'SELECT 1 AS one' })
     const copies = async () => (await objectsWith(store, SECRET)).flatMap(key => /^views\/(\w+)/.exec(key)?.[1] ?? [])
-    assert.deepEqual(await copies(), ['above', 'broken', 'direct', 'former'])
+    assert.deepEqual([...new Set(await copies())], ['above', 'broken', 'direct', 'former', 'pivoted', 'pivoted_broken'])
 
     const { id } = (await site.api('POST', '/topics/people/erasures', { keys: ['erased'] })).body
     for (let seconds = 0; (await tableOf(site, 'deleted')).version === 0; seconds++) {
@@ -99,6 +101,7 @@ test('an erasure leaves no copy in any view, also in one that fails or no longer
       assert.ok(minutes < 8, `the erasure does not end: ${site.world.warnings.join('\n')}`)
       await site.world.clock.sleep(MINUTE_MS)
     }
+    await site.http('GET', '/iceberg/v1/namespaces/views/tables/pivoted')
     assert.deepEqual(await objectsWith(store, SECRET), [])
     assert.deepEqual(await sql(site, 'FROM views.above'), [[1, null]])
     assert.deepEqual([(await site.get('/views/broken')).state, (await tableOf(site, 'unrelated')).version], ['failing', 0])
