@@ -168,11 +168,11 @@ async function answer(job: Job, query: Query, { inspection, names, sources, topi
   const defined = Map.groupBy(inspection.references, ({ path }) => definedTableOf(path, query))
   defined.delete(undefined)
   for (const [table, references] of defined) {
-    const name = `views.${definedViewIn(references[0]!.path)}`
-    const [to, mounted] = [identifier(`bayou ${name}`), await job.mount(table!, { isTyped: true })]
+    const path = ['views', definedViewIn(references[0]!.path)!]
+    const [to, mounted] = [pathText(path), await job.mount(table!, { isTyped: true })]
+    await job.execute('CREATE SCHEMA IF NOT EXISTS views')
     await job.execute(`CREATE OR REPLACE VIEW ${to} AS SELECT ${table!.fields.map(field => identifier(field.name)).join()} FROM ${mounted}`)
-    renames.push(...references.map(reference => ({ reference, to })))
-    if (sinceMs !== null) lacks.push(sinceLack(name))
+    if (sinceMs !== null) lacks.push(sinceLack(path.join('.')))
   }
 
   const renamed = withRenames(sql, renames)

@@ -1,7 +1,6 @@
 /** Sets and deletes views. */
 import { liveViews, viewByName, viewsLevel, withSourceViews } from '../../storage/journal/views.ts'
 import type { ViewChange, ViewRecord } from '../../storage/journal/views.ts'
-import { topicByName } from '../../storage/journal/state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import { viewLocation } from '../../storage/paths.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
@@ -11,7 +10,7 @@ import { isSchemaView } from '../sql/information-schema.ts'
 import { definedViewIn, viewOf } from '../sql/views.ts'
 import type { ViewHost } from './host.ts'
 import { Results, viewsAmong } from './results.ts'
-import { visibleView } from './rights.ts'
+import { topicsLike, visibleView } from './rights.ts'
 import { ViewTable } from './view-table.ts'
 
 /** The query of a view, with its owner and its sources. */
@@ -109,7 +108,7 @@ function refusalOf(view: ViewRecord, state: JournalState): ApiError | null {
     return new ApiError(400, 'INVALID_SQL', `view ${name}: it would read itself, directly or through other views`)
   if (sources.length < view.views.length)
     return new ApiError(404, 'NO_SUCH_VIEW', `view ${view.views.find(source => viewByName(state, source) === null)}: does not exist`)
-  if (viewByName(state, name) === null && topicByName(state, `views.${name}`) !== null)
+  if (viewByName(state, name) === null && topicsLike(`views.${name}`, state).length > 0)
     return conflict(name, `in SQL, it would hide the topic views.${name}`, 'Choose another name.')
   const others = [...state.views.values()].filter(other => other.name !== name)
   if (others.length >= VIEWS_MAX) return conflict(name, `a cluster can have at most ${VIEWS_MAX} views`)

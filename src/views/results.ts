@@ -23,7 +23,7 @@ import type { Table } from '../sql/tables.ts'
 import { definedViewIn } from '../sql/views.ts'
 import type { ViewHost } from './host.ts'
 import { storedResultOf, warningOf } from './outcome.ts'
-import { noSuchView, onView, ownerOf, shownTo, visibleView } from './rights.ts'
+import { noSuchView, onView, ownerOf, shownTo, topicsLike, visibleView } from './rights.ts'
 
 /** The rows of a view, as one reader gets them. */
 interface Rows {
@@ -71,7 +71,7 @@ export async function answerOverViews(
 
 /** Returns the names of the views that a statement reads. `views.NAME` is a topic if there is such a topic, and no such view. */
 export function viewsAmong(references: readonly TableReference[], caller: Caller, { broker: { journal } }: ViewHost): string[] {
-  const hasTopic = (name: string): boolean => topicByName(journal.state, name) !== null && caller.may(onTopic('DESCRIBE', name))
+  const hasTopic = (name: string): boolean => topicsLike(name, journal.state).some(topic => caller.may(onTopic('DESCRIBE', topic.name)))
   const names = references.flatMap(({ path }) => {
     const name = definedViewIn(path)
     const isTopic = name === null || (visibleView(journal.state, name, caller) === null && hasTopic(path.join('.')))
@@ -145,7 +145,7 @@ export class Results implements AsyncDisposable {
       sources: Object.fromEntries(tables.map(({ name, version }) => [name, version])),
       refreshedAt: Math.min(...read.values().map(rows => rows.refreshedAt)),
       origins: [...topicIds, ...read.values().flatMap(rows => rows.origins)],
-      warnings: [...warningsOf(read), ...warnings],
+      warnings: [...warningsOf(read), ...warnings, ...mixedWarnings(written)],
     }
   }
 
@@ -177,6 +177,13 @@ export function errorFor(caller: Caller, view: ViewRecord, { broker }: ViewHost)
     const text = shownTo(caller, view, broker.journal.state, error.message)
     throw new ApiError(error.status, error.code, `view ${view.name}: ${text}`, text === error.message ? error.hint : undefined)
   }
+}
+
+function mixedWarnings({ mixed }: WrittenTable): string[] {
+  if (mixed.length === 0) return []
+  return [
+    `These columns have values of several types, which a view stores, compares and sorts as text: ${mixed.join(', ')}. Cast them to choose a type.`,
+  ]
 }
 
 function tablesOf(read: ReadonlyMap<string, Rows>): Map<string, Table> {

@@ -38,9 +38,14 @@ export function ownerOf({ name, owner, host }: ViewRecord, broker: Broker): Call
 }
 
 /** The topics that the names in a view's query may stand for. SQL ignores letter case unless that is ambiguous. */
-export function topicsOf(view: ViewRecord, { topics }: JournalState): TopicRecord[] {
-  const alike = byFoldedName.getOrInsertComputed(topics, () => Map.groupBy(topics.values(), ({ name }) => name.toLowerCase()))
-  return view.topics.flatMap(name => alike.get(name.toLowerCase()) ?? [])
+export function topicsOf(view: ViewRecord, state: JournalState): TopicRecord[] {
+  return view.topics.flatMap(name => topicsLike(name, state))
+}
+
+/** The topics that have this name in any letter case. */
+export function topicsLike(name: string, { topics }: JournalState): readonly TopicRecord[] {
+  const alike = byFoldedName.getOrInsertComputed(topics, () => Map.groupBy(topics.values(), topic => topic.name.toLowerCase()))
+  return alike.get(name.toLowerCase()) ?? []
 }
 
 /** Errors and warnings of a query may quote its sources. So only its owner and those who may read all sources see them. */

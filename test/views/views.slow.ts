@@ -55,6 +55,11 @@ test('a view without a table is computed when it is read, also over current stat
   const joined = 'SELECT count(*), sum(sums.sum_total) FROM orders JOIN views.sums USING (country) WHERE country = $1'
   const { rows, tables } = await api.call('POST /sql', { sql: joined, params: ['fr'] })
   assert.deepEqual([rows, tables.map(({ name }) => name)], [[[2, 8]], ['orders', 'views.sums']])
+  assert.deepEqual(
+    (await rowsOf(api, 'DESCRIBE views.sums')).map(([name]) => name),
+    ['country', 'sum_total'],
+  )
+  assert.deepEqual(await rowsOf(api, 'SELECT max(views.sums.sum_total) FROM views.sums'), [[4]])
   assert.deepEqual(await rowsOf(api, 'SHOW TABLES'), [['orders'], ['views.latest'], ['views.sums']])
   await refused(api.call('POST /sql', { sql: 'FROM views.sums', since: 1 }), 422, 'INCOMPLETE', /"since" does not apply/)
   await refused(api.call('POST /views/:view/refresh', { view: 'sums' }), 409, 'POLICY_VIOLATION', /has no table/)
@@ -75,7 +80,7 @@ test('a query that cannot run, a circle and a taken name are refused', async () 
   mkdirSync(join(store, 'views/theirs'), { recursive: true })
   writeFileSync(join(store, 'views/theirs/file'), 'of another program')
   await refused(create('theirs', 'SELECT 1', 1000), 409, 'POLICY_VIOLATION', /is not empty/)
-  await topic('views.old', [{ id: 7 }])
+  await topic('views.Old', [{ id: 7 }])
   await refused(create('old', 'SELECT 1'), 409, 'POLICY_VIOLATION', /would hide the topic/)
   assert.deepEqual(await rowsOf(api, 'SELECT id FROM views.old'), [[7]])
   await remove('sums', 'latest')
@@ -115,7 +120,8 @@ test('other engines read plain columns, with the values that SQL shows', { skip:
   const sql = `SELECT id, code, box, [code] AS codes, sum(id) OVER (), 1.50 AS price, DATE '2026-01-02' AS day, TIMESTAMP '2026-01-02 03:04:05' AS at,
     INTERVAL 1 DAY AS span, MAP {'a': id::TINYINT} AS counts, [1, 2]::INT[2] AS pair, ROW(1, 'a') AS tuple, NULL AS nothing, hash(1) > 0 AS id,
     18446744073709551615::UBIGINT AS huge, TIMESTAMP_NS '2026-01-02 03:04:05.123456789' AS nanos, "offset", "timestamp" > '2020-01-01' AS "a b" FROM mixed`
-  const { table } = await create('typed', sql, HOUR_MS)
+  const { table, warnings } = await create('typed', sql, HOUR_MS)
+  assert.match(warnings.join(), /sorts as text: code, box, codes\./)
   const names = 'id code box codes sum_id_OVER price day at span counts pair tuple nothing id_1 huge nanos offset a_b'
   assert.equal(table!.columns.map(({ name }) => name).join(' '), names)
   const [row] = await rowsOf(api, 'FROM views.typed WHERE "offset" = 1')
@@ -172,6 +178,31 @@ test('a failing view keeps its last result, is refused with the cause, and recov
   await becomes('FROM views.above', [[11]])
   assert.deepEqual([await failing(), (await catalog('/total')).status], ['0', 200])
   await remove('above', 'total')
+})
+
+test('a field that gets a second type is not compared as text in silence', async () => {
+  await topic('scores', [{ id: 1, score: 10 }])
+  await create('scored', 'SELECT id, score FROM scores')
+  const warnings = async () => (await api.call('POST /sql', { sql: 'SELECT max(score) FROM views.scored' })).warnings
+  assert.deepEqual(await warnings(), [])
+  await send(api, 'scores', [{ id: 2, score: 'unknown' }])
+  assert.match((await warnings()).join(), /sorts as text: score\./)
+  await refused(rowsOf(api, 'SELECT max(s.score) FROM views.scored JOIN scores AS s USING (id)'), 422, 'INCOMPLETE', /unknown/)
+  await remove('scored')
+})
+
+test('a declared view that fails on a record does not quote it in the log or the duties', async t => {
+  const file = join(folder, 'declared.yaml')
+  writeFileSync(file, 'views: [{name: ages, sql: "SELECT age::INT FROM people"}]')
+  const declaring = await startEmbeddedBroker({ args: [...args, '--declarations-file', file] })
+  t.after(() => declaring.stop())
+  const other = apiAt(declaring.http)
+  const failureOf = async () => /"declared-view".*/.exec(JSON.stringify(await other.call('GET /duties', {})))?.[0] ?? ''
+  await patiently('the missing topic', async () => /people: does not exist/.test(await failureOf()))
+  await other.call('POST /topics', { name: 'people' })
+  await send(other, 'people', [{ id: 1, age: 'a-secret' }])
+  await patiently('the failure', async () => /INVALID_SQL|a-secret/.test(await failureOf()))
+  assert.doesNotMatch((await failureOf()) + JSON.stringify(declaring.log), /a-secret/)
 })
 
 test('the command line, declarations and a restore', async t => {

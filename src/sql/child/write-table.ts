@@ -18,6 +18,8 @@ interface Stored {
   readonly type: DeltaType
   readonly sqlType?: SqlType | undefined
   readonly sql: string
+  /** Whether it is or contains a value of several types. */
+  readonly isMixed?: boolean
 }
 
 const { DuckDBTypeId: Id } = duckdb
@@ -70,7 +72,8 @@ export async function writeTable(
   if (files.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax)
     throw pastLimit('spill', 'has a larger result than', 'sql.spill.bytes.max', bytesMax)
   const rowCount = files.reduce((sum, file) => sum + file.rows, 0)
-  return { columns: [], rowCount, cutAt: null, table: { fields, files } }
+  const mixed = fields.filter((_, at) => stored[at]!.isMixed).map(({ name }) => name)
+  return { columns: [], rowCount, cutAt: null, table: { fields, mixed, files } }
 }
 
 /** The line feed ends a comment. */
@@ -100,10 +103,11 @@ function storedAs(type: DuckDBType, value: string, depth: number): Stored {
     const members = type.entryTypes.map((member, at) => storedAs(member, `struct_extract_at(${value}, ${at + 1})`, depth))
     const fields = fieldsOf(type.entryNames, members)
     const entries = fields.map(({ name }, at) => `${identifier(name)}: ${members[at]!.sql}`)
-    return { type: { type: 'struct', fields }, sql: `CASE WHEN ${value} IS NOT NULL THEN {${entries.join(', ')}} END` }
+    const sql = `CASE WHEN ${value} IS NOT NULL THEN {${entries.join(', ')}} END`
+    return { type: { type: 'struct', fields }, sql, isMixed: members.some(({ isMixed }) => isMixed) }
   }
   // A text has no quotes, so it stays the same when its field gets a second type.
-  if (type.typeId === Id.VARIANT) return { type: 'string', sql: `(${value}::JSON ->> '$')` }
+  if (type.typeId === Id.VARIANT) return { type: 'string', sql: `(${value}::JSON ->> '$')`, isMixed: true }
   if (type.alias === 'JSON') return { type: 'string', sqlType: 'JSON', sql: `${value}::VARCHAR` }
   const [name, sqlType] =
     type.typeId === Id.DECIMAL ? [`decimal(${type.width},${type.scale})`] : (storedTypes[Id[type.typeId] as keyof typeof Id] ?? ['string'])

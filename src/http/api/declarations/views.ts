@@ -10,7 +10,17 @@ import { viewOperations, withHost } from '../views/operations.ts'
 import { InvalidEntry, changeText } from './plan.ts'
 import type { Plan, PlanContext } from './plan.ts'
 
-export async function planView({ name, sql, everyMs, owner: declared }: ViewDeclaration, context: PlanContext): Promise<Plan | null> {
+/**
+ * The errors and warnings of a query may quote records. Those of `declarations.file` would reach the log, which no erasure reaches, and
+ * users who may only list the duties. So their text is left out.
+ */
+export async function planView(declaration: ViewDeclaration, context: PlanContext): Promise<Plan | null> {
+  if (context.caller.principal.type === 'User') return await planOf(declaration, context)
+  const plan = await planOf(declaration, context).catch(withoutRecords)
+  return plan && { ...plan, apply: () => plan.apply().then(() => [], withoutRecords) }
+}
+
+async function planOf({ name, sql, everyMs, owner: declared }: ViewDeclaration, context: PlanContext): Promise<Plan | null> {
   context.caller.require(onView('DESCRIBE_CONFIGS', name), 'applying a declaration')
   const view = viewByName(context.parts.broker.journal.state, name)
   const setsQuery = view === null || sql !== view.sql.trim() || (declared ?? context.defaultOwner ?? view.owner) !== view.owner
@@ -47,6 +57,16 @@ export async function planView({ name, sql, everyMs, owner: declared }: ViewDecl
       return (await applying).warnings
     },
   }
+}
+
+function withoutRecords(error: unknown): never {
+  if (!(error instanceof ApiError) || ![400, 422, 500].includes(error.status)) throw error
+  throw new ApiError(
+    error.status,
+    error.code,
+    `its query fails (${error.code})`,
+    'To see the cause, run bayou apply --dry-run as its owner.',
+  )
 }
 
 function asInvalidEntry(error: unknown): never {
