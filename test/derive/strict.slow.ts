@@ -22,6 +22,14 @@ test('a set of hashes agrees with a set of keys, in about 16 bytes a key', () =>
   assert.ok(hashes.bytes < 24 * keys.size)
 })
 
+test('a version in quotes does not pass for an amount with other places', async t => {
+  const api = apiOf((await clusterOf(t, 1)).brokers[0]!)
+  await create(api, 'apps', [{ v: '2.10' }])
+  await api.call('POST /derived-topics', { name: 'tens', sql: "SELECT v FROM apps WHERE v = '2.10'" })
+  await send(api, 'apps', [{ v: '2.20' }, { v: '2.1' }])
+  await stopped(api, 'tens', /offset 2/)
+})
+
 test('strict derived topics', async t => {
   const { brokers, store } = await clusterOf(t, 1, { flags: { '--log-cleaner-backoff-ms': '100' } })
   const [broker, api] = [brokers[0]!, apiOf(brokers[0]!)]

@@ -499,6 +499,9 @@ test('an alias does not hide a field without a column', async () => {
   await create('blocked', ['{"id":7,"email":"b"}'], { 'bayou.value.format': 'bytes' })
   await expect('SELECT lower(email) AS email FROM members WHERE email IN (SELECT email FROM blocked)', ['b'])
   await expect('SELECT "offset" AS id FROM blocked WHERE id = 7', [0])
+  await create('unnoted', ['{"id":1,"note":null}'])
+  await expect('SELECT id AS note FROM unnoted WHERE note IS NULL', [1])
+  await expect('SELECT id + 1 AS next FROM unnoted WHERE next = 2', [2])
 })
 
 test('a subquery is sorted by its own field without a column, not by that of the outer query', async () => {

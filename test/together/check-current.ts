@@ -54,14 +54,12 @@ export async function checkCurrent(run: Run, held: Held): Promise<void> {
   checkRows(run, 'current in SQL', topic, rows, warnings)
   if (!hasCurrentTable(topic)) return
   await run.eventually(UPSERT_MS_MAX, async () => {
-    const { location, version } = (await cluster.get<Table>(`/topics/${topic.name}/table`)).current!
-    checkRows(
-      run,
-      'the current-state table',
-      topic,
-      version === null ? [] : await run.world.runJob({ op: 'rows', table: location }),
-      warnings,
-    )
+    const { current, currentFlaws = [] } = await cluster.get<Table>(`/topics/${topic.name}/table`)
+    const stored = current!.version === null ? [] : await run.world.runJob({ op: 'rows', table: current!.location })
+    // SQL reads such rows from their messages, and other engines are told by a flaw.
+    if (mayKeepColumns && stored.some(isNameless) && currentFlaws.some(flaw => flaw.includes('the format is bytes')))
+      return checkNoneErased(topic, stored)
+    checkRows(run, 'the current-state table', topic, stored, warnings)
   })
 }
 

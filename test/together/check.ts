@@ -13,6 +13,7 @@ export interface Table {
   readonly location: string
   readonly version: number | null
   readonly current: { readonly location: string; readonly version: number | null } | null
+  readonly currentFlaws?: readonly string[]
 }
 
 interface Erasure {

@@ -73,6 +73,7 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
 function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'> {
   const [names, unsure, record, texts] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
   const [bare, sortKeys, aliases, tables] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
+  const filtered = new Set<string>()
   let [hasPattern, isSummary] = [false, false]
   walk(statement, (node, above) => {
     const { column_names: parts = [], alias } = node
@@ -87,6 +88,8 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
       const mayBeOuter = above.some(outer => 'subquery' in outer) && !(sorted && hasAlias(sorted, parts[0]!))
       const kind = mayBeOuter ? unsure : sorted ? sortKeys : bare
       kind.add(parts[0]!)
+      const at = above.findLastIndex(outer => 'select_list' in outer)
+      if (at >= 0 && above[at]!['where_clause'] === (above[at + 1] ?? node) && hasAlias(above[at]!, parts[0]!)) filtered.add(parts[0]!)
     }
     if (parts.length > 1 && folded(parts[0]!) === recordAlias) record.add(folded(parts[1]!))
     if (parts.length > 0 && functionOf(above.at(-2) ?? {}) === 'decode') record.add(folded(parts.at(-1)!))
@@ -106,6 +109,7 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
         ...sortKeys.values().filter(name => isTaken(name) && !isAlias(name)),
       ]),
     ],
+    filteredAliases: [...filtered],
     recordNames: [...record],
     texts: [...texts],
     hasPattern,

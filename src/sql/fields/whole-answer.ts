@@ -248,9 +248,11 @@ class Answering implements UsingStatement {
 
   /** Without its field, such a name would silently be a function, a whole row or a column of the outer query. */
   async #findUnsureNames(): Promise<void> {
-    const { unsureNames } = this.inspection
+    const { unsureNames, filteredAliases } = this.inspection
     const tables = this.inspection.references.map(({ path }) => path.at(-1)!)
-    const taken = new Set([...SESSION_NAMES, ...tables, ...this.#views.flatMap(({ fields }) => fields.map(({ name }) => name))].map(folded))
+    const taken = new Set(
+      [...SESSION_NAMES, ...tables, ...filteredAliases, ...this.#views.flatMap(({ fields }) => fields.map(({ name }) => name))].map(folded),
+    )
     // In a complete table only empty fields lack a column. They are worth a search of all rows only if their name has another meaning.
     for (const extent of ['first', 'all'] as const) {
       // A name such as `recordKey` is the record's, unless the first rows have such a field.
