@@ -8,7 +8,7 @@ const kinds = {
     units: [
       [/^(ms|millisecs?|milliseconds?)?$/, 1],
       [/^(s|secs?|seconds?)$/, second],
-      [/^(m|mins?|minutes?)$/, 60 * second],
+      [/^(mins?|minutes?)$/, 60 * second],
       [/^(h|hrs?|hours?)$/, 3600 * second],
       [/^(d|days?)$/, day],
       [/^(w|weeks?)$/, 7 * day],
@@ -31,12 +31,19 @@ export type Quantity = keyof typeof kinds
 
 export const exampleOf = (kind: Quantity): string => kinds[kind].example
 
-/** Returns milliseconds or bytes. A comma only separates thousands, so that `1,5 GB` is not misread. Throws for another text. */
+/** A point that may separate thousands, and a fraction that lacks its unit. */
+const ambiguous = /^[1-9]\d{0,2}\.\d{3}(?!\d)|\.\d+$/
+
+/**
+ * Returns milliseconds or bytes. A retention that is read too small deletes records. So this throws for a text with two readings, such as
+ * `1,5 GB`, `1.000 days` or `6 M`, as for any other that it cannot read.
+ */
 export function quantityOf(kind: Quantity, text: string): number {
   const [, digits = '', unit = '?'] = /^((?:\d+|[1-9]\d{0,2}(?:,\d{3})+)(?:\.\d+)?)\s*([a-z]*)$/.exec(text.trim().toLowerCase()) ?? []
   const exact = Number(digits.replaceAll(',', '')) * (kinds[kind].units.find(([pattern]) => pattern.test(unit))?.[1] ?? NaN)
   const isWhole = exact === 0 || exact >= 1
-  if (!isWhole || !Number.isSafeInteger(Math.round(exact))) throw new Error(`“${text}” is not ${exampleOf(kind)}.`)
+  if (!isWhole || ambiguous.test(text.trim()) || !Number.isSafeInteger(Math.round(exact)))
+    throw new Error(`“${text}” is not ${exampleOf(kind)}.`)
   return Math.round(exact)
 }
 

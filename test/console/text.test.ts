@@ -96,6 +96,8 @@ test('durations and sizes are read with their units, also as the console shows t
   assert.deepEqual(read('cleanup.policy', ['compact']), ['compact'])
   for (const text of ['1,5 days', '0,500 s', '7 GB', '1 month', '-2 days', '0.1 ms', '1e3', '', 'forever', '999999999 years'])
     assert.throws(() => configValue('segment.ms', text), /is not a duration such as 7 days/, text)
+  for (const text of ['6M', '6 m', '7.5', '86.400', '1.000 days']) assert.throws(() => configValue('retention.ms', text), /is not a/, text)
+  assert.deepEqual(read('retention.bytes', ['0.125 GB', '1.25 GB']), ['125000000', '1250000000'])
   await fc.assert(
     fc.property(fc.integer({ min: 1, max: 2 ** 45 }), amount => {
       assert.ok(Math.abs(quantityOf('size', bytes(amount)) / amount - 1) < 0.01)
