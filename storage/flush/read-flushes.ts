@@ -13,8 +13,8 @@ export interface ReadCalls {
   flushForRead(args: null): ReadFlush
   /** Sent to the first shard after the flushes. Returns once all rows are backfilled with the newest schemas, unless that is much work. */
   retypeForRead(args: null): TablePlace
-  /** Returns numbers that change with the shard's records and with its table, as far as the leader knows them. Makes no request. */
-  positionsInMemory(args: null): number[]
+  /** Returns numbers that change with the shard's table and with its records, as far as the leader knows them. Makes no request. */
+  positionsInMemory(args: null): [tableVersion: number, sumOfStableEnds: number]
 }
 
 /** `suspended`: why the table accepts no records, although some are waiting. */

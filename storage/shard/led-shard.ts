@@ -387,7 +387,7 @@ export class LedShard implements OwningShard, RetainedShard {
       return 'version' in flushed && runsBackfills(this) && this.#mayRewrite ? { ...flushed, isRetyped: true } : flushed
     }
     const retypeForRead = (): Promise<TablePlace> => this.#backfillForRead()
-    const positionsInMemory = async (): Promise<number[]> => [
+    const positionsInMemory = async (): Promise<[number, number]> => [
       this.table.isLoaded ? this.table.snapshot.version : -1,
       this.logs.reduce((sum, log) => sum + log.stableEnd, 0),
     ]

@@ -119,3 +119,23 @@ test('a table shows its columns, files and commits, relates versions to offsets,
   assert.equal((await api.call('GET /topics/:topic/records', { topic: name })).records.length, 3)
   await refused(api.call('POST /attachments', { table: 'lake/nothing' }), 400, 'INVALID_CONFIG', /cannot be attached/)
 })
+
+test('replacing an empty topic tells of a record that arrives at the last moment', async t => {
+  const topic = await newTopic(api)
+  await produce(api, topic, ['old'])
+  const replace = async () => {
+    await broker.services.topics.delete(broker.services.topics.byName(topic)!.id, { keepMs: 3_600_000 })
+    await api.call('POST /topics', { name: topic })
+    return (await api.call('POST /deleted-topics/:topic/undelete', { topic, replaceEmpty: true })).warnings
+  }
+  assert.deepEqual(await replace(), [])
+
+  const { deletedTopics } = broker.services
+  const undelete = deletedTopics.undelete.bind(deletedTopics)
+  const late: typeof undelete = (...args) => produce(api, topic, ['late']).then(() => undelete(...args))
+  t.mock.method(deletedTopics, 'undelete', late, { times: 1 })
+  const [, id] = /undelete the topic with the id (\S+)/.exec((await replace()).join())!
+  await api.call('POST /deleted-topics/:topic/undelete', { topic, id, as: 'late' })
+  assert.deepEqual(valuesOf(await api.call('GET /topics/:topic/records', { topic })), ['old'])
+  assert.deepEqual(valuesOf(await api.call('GET /topics/:topic/records', { topic: 'late' })), ['late'])
+})

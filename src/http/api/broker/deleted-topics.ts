@@ -55,6 +55,7 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
       id: softDeleted.id,
       partitions: softDeleted.partitions,
       warnings: [
+        ...(replaced === undefined ? [] : await lateRecordWarnings(replaced, context)),
         ...mirrorWarnings(softDeleted, name),
         ...retentionWarnings(softDeleted, context),
         ...folderWarnings(outcome.topic, context),
@@ -94,6 +95,16 @@ async function emptyTopicNamed(name: string, context: BrokerContext): Promise<To
     throw failure(KafkaError.TOPIC_ALREADY_EXISTS, `topic ${name}`, 'it exists again and is in use, so it was not replaced')
   caller.noteChange(onTopic('DELETE', name))
   return topic
+}
+
+/** A producer may have sent the first records between the check and the replacement. They are purged with their topic unless someone acts. */
+async function lateRecordWarnings({ id, name }: TopicRecord, { parts }: BrokerContext): Promise<string[]> {
+  const shards = parts.broker.engine.shardNetwork.of({ id: null, topicId: id })
+  const answers = await Promise.allSettled(shards.ids.map(shard => shards.call(shard, 'positionsInMemory', null)))
+  if (answers.every(answer => answer.status === 'fulfilled' && answer.value[1] === 0)) return []
+  return [
+    `Records may have reached ${name} just before it was replaced. To keep them, undelete the topic with the id ${id} under another name.`,
+  ]
 }
 
 function folderWarnings(topic: TopicRecord, { parts }: BrokerContext): string[] {
