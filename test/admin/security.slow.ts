@@ -124,3 +124,17 @@ test('quotas are set, listed and removed', async () => {
   assert.deepEqual(await admin().call('GET /quotas', {}), { quotas: [{ entity, limits: { producer_byte_rate: 1000 } }] })
   await refused(admin().call('PATCH /quotas', { entity: {}, limits: { producer_byte_rate: 1 } }), 400, 'INVALID_REQUEST')
 })
+
+test('a user who may not see the query of a derived topic cannot ask for a conflict that shows it', async () => {
+  const topic = await newTopic(admin())
+  await admin().call('PUT /users/:user', { user: 'erin', password: 'secret' })
+  const acl = { principal: 'User:erin', resourceType: 'TOPIC', resourceName: topic } as const
+  await admin().call('POST /acls', {
+    acls: [
+      { ...acl, operation: 'ALL' },
+      { ...acl, operation: 'DESCRIBE_CONFIGS', permission: 'DENY' },
+    ],
+  })
+  const probe = as('erin', 'secret').call('PATCH /derived-topics/:topic', { topic, onError: 'stop', replaces: 'SELECT 1' })
+  await refused(probe, 403, 'TOPIC_AUTHORIZATION_FAILED', /DESCRIBE_CONFIGS/)
+})

@@ -173,6 +173,8 @@ async function alter(input: Checked<'PATCH /derived-topics/:topic'>, context: Br
   if (sql === undefined && (skipFiltered ?? asEvents) !== undefined)
     throw invalid('skipFiltered and asEvents are set together with a query: give sql too')
   if (sql === undefined && onError === undefined) throw invalid('give sql or onError')
+  // The answer to a conflict shows the current query.
+  if (replaces !== undefined) context.caller.require(onTopic('DESCRIBE_CONFIGS', name), 'comparing the query')
   const topic = await derivedNamed(name, context)
   if (sql !== undefined) requireWrites(name, context)
   const definition = sql === undefined ? null : await inJob(context, job => define(job, sql, context))
