@@ -23,7 +23,7 @@ export interface Outcome {
 }
 
 export interface Result {
-  /** Has all that the sources had at this time. */
+  /** Has all that the topics had at this time, also those that it reads through the tables of other views. */
   readonly refreshedAt: number
   readonly tookMs: number
   readonly rows: number

@@ -9,6 +9,8 @@ import type { AddFile } from '../../storage/delta/actions.ts'
 import { fieldOf } from '../../storage/delta/message-fields.ts'
 import { Snapshot } from '../../storage/delta/snapshot.ts'
 import { topicByName } from '../../storage/journal/state.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
+import { withSourceViews } from '../../storage/journal/views.ts'
 import type { ViewRecord } from '../../storage/journal/views.ts'
 import { DirectoryStore } from '../../storage/objects/directory-store.ts'
 import type { TopicId } from '../../storage/types.ts'
@@ -23,7 +25,7 @@ import type { Table } from '../sql/tables.ts'
 import { definedViewIn } from '../sql/views.ts'
 import type { ViewHost } from './host.ts'
 import { storedResultOf, warningOf } from './outcome.ts'
-import { noSuchView, onView, ownerOf, shownTo, topicsLike, visibleView } from './rights.ts'
+import { noSuchView, onView, ownerOf, shownTo, topicsLike, topicsOf, visibleView } from './rights.ts'
 
 /** The rows of a view, as one reader gets them. */
 interface Rows {
@@ -78,6 +80,14 @@ export function viewsAmong(references: readonly TableReference[], caller: Caller
     return isTopic ? [] : name
   })
   return [...new Set(names)]
+}
+
+/** Returns the warnings about the topics behind a table of an answer, if it is a view, as the caller may see them. */
+export function warningsBehind(table: string, caller: Caller, state: JournalState, ofTopic: (name: string) => string[]): string[] {
+  const view = visibleView(state, definedViewIn(table.split('.')) ?? '', caller)
+  if (view === null) return []
+  const warnings = withSourceViews(state, [view]).flatMap(one => topicsOf(one, state).flatMap(({ name }) => ofTopic(name)))
+  return [...new Set(warnings.map(text => warningOf(view, shownTo(caller, view, state, text))))]
 }
 
 export function addOf({ rows, bytes }: WrittenTable['files'][number], path: string, nowMs: number): AddFile {

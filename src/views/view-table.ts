@@ -146,7 +146,7 @@ export class ViewTable {
     const origins = last?.origins ?? []
     const commit = (change: Change): Promise<boolean> => this.#commit(view, before, change, isErasure, host.signal)
     try {
-      const refreshedAt = Math.floor(env.clock.now())
+      const nowMs = Math.floor(env.clock.now())
       const fingerprint = await fingerprintOf(view, host)
       if (!isForced && last?.failure === undefined && last?.result?.fingerprint === fingerprint) return true
       return await inTurn(async () => {
@@ -163,6 +163,7 @@ export class ViewTable {
           await putAnySize(this.#store, this.#keyOf(adds.at(-1)!), [(await table.store.get(`${table.location}/${file.name}`))!])
         }
         const rows = written.files.reduce((sum, file) => sum + file.rows, 0)
+        const refreshedAt = Math.min(nowMs, computed.refreshedAt)
         const result = { refreshedAt, tookMs: Math.round(env.clock.monotonic() - startMs), rows, sources, fingerprint }
         const outcome = { result, origins: [...new Set([...origins, ...computed.origins])] }
         return await commit({ outcome, messages: warnings, adds, fields: written.fields })

@@ -54,6 +54,9 @@ test('a long transaction is named, and an abort frees the records behind it', as
   nowMs += 20_000
   assert.match((await count(admin)).warnings.join(), /sales is missing .* transaction till\/3, open for 20 s/)
   assert.match((await count(alice)).warnings.join(), /blocked by a transaction, open for 20 s/)
+  await admin.call('POST /views', { name: 'sold', sql: 'SELECT count(*) AS n FROM sales' })
+  const { warnings: ofView } = await admin.call('POST /sql', { sql: 'FROM views.sold' })
+  assert.match(ofView.join(), /view sold .* sales is missing .* open for 20 s/)
   assert.match(await output(overHttp, 'table sales'), /till\/3, open for 20 s/)
   assert.deepEqual(await findings(), [])
   nowMs += 50_000

@@ -106,7 +106,9 @@ test('a table follows its sources, through another view too, and is written only
   assert.deepEqual(await afterClock(3), settled)
   const { tables } = await api.call('POST /sql', { sql: 'FROM views.counted' })
   assert.equal(tables[0].refreshedAt, (await describe('counted')).table!.refreshedAt)
-  await remove('clock', 'doubled', 'counted')
+  const later = await create('later', 'FROM views.counted', HOUR_MS)
+  assert.equal(later.table!.refreshedAt, tables[0].refreshedAt)
+  await remove('later', 'clock', 'doubled', 'counted')
   for (const name of ['clock', 'doubled', 'counted']) assert.deepEqual(filesOf(name), [])
 })
 

@@ -28,7 +28,7 @@ import type { Table } from '../../../sql/tables.ts'
 import type { View } from '../../../sql/view.ts'
 import { records, viewOf } from '../../../sql/views.ts'
 import type { ViewHost } from '../../../views/host.ts'
-import { answerOverViews } from '../../../views/results.ts'
+import { answerOverViews, warningsBehind } from '../../../views/results.ts'
 import { onView } from '../../../views/rights.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import { uncounted } from '../../gate/holdings.ts'
@@ -142,7 +142,9 @@ async function resultOf(
     answerQuery(whole, context),
   ).catch((error: unknown) => Promise.reject(apiErrorOf(error) as Error))
   const [long, { columns, rows, truncated, tables, warnings }] = await Promise.all([longTransactions(context), answering])
-  warnings.push(...tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
+  const blocked = (topic: string): string[] => transactionWarnings(topic, long, context)
+  for (const { name } of tables)
+    warnings.push(...blocked(name), ...warningsBehind(name, context.caller, context.parts.broker.journal.state, blocked))
   return { columns, rows, truncated, tables, warnings, elapsedMs: Math.round(context.clock.monotonic() - startMs) }
 }
 

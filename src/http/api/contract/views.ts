@@ -29,7 +29,7 @@ const view = z.object({
       location: z.string(),
       version: z.int(),
       rows: z.int(),
-      refreshedAt: z.int().describe('When the refresh that computed the rows began, in Unix milliseconds.'),
+      refreshedAt: z.int().describe('The rows have all that the topics had at this time, in Unix milliseconds.'),
       tookMs: z.int(),
       columns: z.array(z.object({ name: z.string(), type: z.string() })),
     })
