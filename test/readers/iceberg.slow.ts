@@ -128,8 +128,8 @@ test('Iceberg readers find the rows of the Delta table', { skip: noDeltaReaders 
       await read('odd', at + 1)
     }
     const [first, second] = (await read('odd', 2)).toSorted((a, b) => Number(a['offset']) - Number(b['offset']))
-    assert.partialDeepStrictEqual(first, { __filename_2: 3, pair: { metadata: 'a', value_2: 'b' }, value: null })
-    assert.partialDeepStrictEqual(second, { 'log.level_2': 4, tags_2: [5], 'headers.element_2': 6, value: null })
+    assert.partialDeepStrictEqual(first, { __filename_2: 3, pair: { metadata: 'a', value_2: 'b' }, valueBytes: null })
+    assert.partialDeepStrictEqual(second, { 'log.level_2': 4, tags_2: [5], 'headers.element_2': 6, valueBytes: null })
   })
 
   await t.test('Avro with a list, a map and a decimal', async () => {

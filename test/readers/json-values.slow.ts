@@ -193,7 +193,7 @@ describe('topics of JSON messages', { skip: noDeltaReaders }, () => {
     await produce(values.slice(1))
     const sql = `
       SELECT r.resource.attributes[1].value.stringValue, count(*), count(span.status.code), max(span.attributes[2].value.intValue),
-        max(date_diff('microsecond', span.startTimeUnixNano, span.endTimeUnixNano)), count(value)
+        max(date_diff('microsecond', span.startTimeUnixNano, span.endTimeUnixNano)), count(valueBytes)
       FROM {}, unnest(resourceSpans) a(r), unnest(r.scopeSpans) b(s), unnest(s.spans) c(span) GROUP BY 1 ORDER BY 1`
     const expected = [
       ['cart', 8, 2, 500, 3000, 0],
@@ -215,7 +215,7 @@ describe('topics of JSON messages', { skip: noDeltaReaders }, () => {
     await produce(values)
     const sql = `
       SELECT sum(payload.after.total)::VARCHAR, min(payload.after.due)::VARCHAR, min(payload.after.placed)::VARCHAR,
-        max(payload.after.paid_at)::VARCHAR, max(date_diff('millisecond', payload.source.ts_ms, payload.ts_ms)), count(value)
+        max(payload.after.paid_at)::VARCHAR, max(date_diff('millisecond', payload.source.ts_ms, payload.ts_ms)), count(valueBytes)
       FROM {} WHERE payload.op <> 'd'`
     const expected = ['9.00', '2026-03-01', '2026-03-01 10:00:00.000001+00', '2026-03-01 10:00:00.12+00', 5, 0]
     assert.deepEqual(await reader.query('duckdb', table, sql), [expected])

@@ -84,7 +84,10 @@ test(`a new broker knows the seven days and the absent defaults of a topic that 
   assert.doesNotMatch(await apply('events', { 'retention.ms': String(30 * 86_400_000) }), /would delete records/)
   const [summary] = (await fresh.call('POST /topic-summaries', { topics: ['events'] })).topics
   assert.equal(summary!.retention!.ms, 7 * 86_400_000)
-  await assert.rejects(fresh.call('POST /sql', { sql: 'SELECT seats FROM trips' }), /reads its declared default, as at partition 0, offset 0/)
+  await assert.rejects(
+    fresh.call('POST /sql', { sql: 'SELECT seats FROM trips' }),
+    /reads its declared default, as at partition 0, offset 0/,
+  )
   assert.deepEqual((await fresh.call('POST /sql', { sql: 'SELECT number FROM trips' })).rows, [[1]])
 })
 

@@ -172,8 +172,7 @@ function questionsOf(all: unknown[], isTime: boolean): [sql: string, right: unkn
     return [...ofAll, where(`TRY_CAST(@ AS TIMESTAMPTZ) < '2026-03-01 12:00:00Z'`, value => timeOf(value) < Date.UTC(2026, 2, 1, 12))]
   const [figures, noWords] = [values.map(numberOf), values.filter(value => value !== 'n/a').map(numberOf)]
   const large = figures.filter(value => value > 2)
-  // SQL casts true to 1.
-  const castable = values.map(value => (typeof value === 'boolean' ? Number(value) : numberOf(value))).filter(value => !Number.isNaN(value))
+  const castable = figures.filter(value => !Number.isNaN(value))
   const isAllFlags = values.every(value => typeof value === 'boolean')
   return [
     ...ofAll,
@@ -197,7 +196,9 @@ function questionsOf(all: unknown[], isTime: boolean): [sql: string, right: unkn
           one("avg(@) FROM # WHERE @ <> 'n/a'", noWords.length === 0 ? null : sum(noWords) / noWords.length),
           one("sum(nullif(@, 'n/a')) FROM #", sum(noWords)),
           one('max(@) FROM # WHERE @ > 2', compared(reduced(large, (a, b) => Math.max(a, b)))),
-          one('sum(TRY_CAST(@ AS DOUBLE)) FROM #', sum(castable)),
+          // SQL casts true to 1, and the same in a column of text to NULL.
+          one(`sum(TRY_CAST(nullif(nullif(@::VARCHAR, 'true'), 'false') AS DOUBLE)) FROM #`, sum(castable)),
+          ...(values.some(value => typeof value === 'boolean') ? [] : [one('sum(TRY_CAST(@ AS DOUBLE)) FROM #', sum(castable))]),
         ]),
   ]
 }

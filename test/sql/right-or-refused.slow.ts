@@ -540,8 +540,8 @@ test('a field of several types has the members of its messages, also if they hav
 })
 
 test('json_valid sees a text as it is, beside a JSON operator', async () => {
-  await create('notes', [JSON.stringify({ s: '{"k":1}' }), '{"s":"plain"}'])
-  await expect(`SELECT json_valid(s), s ->> 'k' FROM notes ORDER BY "offset"`, [true, '1'], [false, null])
+  await create('remarks', [JSON.stringify({ s: '{"k":1}' }), '{"s":"plain"}'])
+  await expect(`SELECT json_valid(s), s ->> 'k' FROM remarks ORDER BY "offset"`, [true, '1'], [false, null])
 })
 
 test('a truncated message refuses no query, but an array of objects does', async () => {
@@ -553,9 +553,9 @@ test('a truncated message refuses no query, but an array of objects does', async
 })
 
 test('a sum over lists with a word offers the sum of their numbers', async () => {
-  await create('carts', ['{"ns":[1,2],"items":[{"n":1},{"n":2}]}', '{"ns":[3,"unknown"],"items":[{"n":3},{"n":"unknown"}]}'])
+  await create('trolleys', ['{"ns":[1,2],"items":[{"n":1},{"n":2}]}', '{"ns":[3,"unknown"],"items":[{"n":3},{"n":"unknown"}]}'])
   for (const list of ['ns', '[item.n FOR item IN items]']) {
-    const refusal = await api.call('POST /sql', { sql: `SELECT sum(list_sum(${list})) FROM carts` }).catch(error => error)
+    const refusal = await api.call('POST /sql', { sql: `SELECT sum(list_sum(${list})) FROM trolleys` }).catch(error => error)
     assert.match(refusal.message, /is not always a number: "unknown" at partition 0, offset 1/)
     await expect(refusal.suggestions[0].sql, [6])
   }

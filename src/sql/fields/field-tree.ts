@@ -17,6 +17,8 @@ export interface Grouping {
   readonly names: ReadonlySet<string>
   /** Returns the groups of the columns of one name that are fields of their own. */
   readonly split: (twins: readonly Column[]) => readonly (readonly Column[])[]
+  /** Whether a struct among them may be a union, which is no value of its own. */
+  readonly mayBeUnion: (twins: readonly Column[]) => boolean
 }
 
 export const primitive = (name: string): DeltaType => ({ kind: 'primitive', name })
@@ -31,7 +33,7 @@ export function isMain({ name, fields }: Column): boolean {
 }
 
 /** A column such as `amount_string` is shown too if the statement names it. So is a field under a name that no column can have. */
-export function fieldsAmong(columns: readonly Column[], { names, split }: Grouping): Field[] {
+export function fieldsAmong(columns: readonly Column[], { names, split, mayBeUnion }: Grouping): Field[] {
   const taken = new Set(columns.map(({ name }) => folded(name)))
   const isNamed = ({ name }: Column): boolean => names.has(folded(name))
   const groups = Map.groupBy(columns, ({ key }) => key)
@@ -41,7 +43,8 @@ export function fieldsAmong(columns: readonly Column[], { names, split }: Groupi
     const main = twins.find(isMain) ?? twins[0]!
     const shown = twins.filter(twin => twin !== main && isNamed(twin))
     // An object comes first, so that its members can be named.
-    const first = [main, ...twins].find(twin => twin.field.type.kind === 'struct' && !shown.includes(twin)) ?? main
+    const object = [main, ...twins].find(twin => twin.field.type.kind === 'struct' && !shown.includes(twin))
+    const first = object === undefined || (object !== main && mayBeUnion(twins)) ? main : object
     const field = { id: idOf(main), name: main.name, parts: [first, ...twins.filter(twin => twin !== first)] }
     const written = main.fields.at(-1)!
     const isWritten = names.has(folded(written)) && !taken.has(folded(written))

@@ -40,12 +40,12 @@ const SCHEMAS_MAX = 1000
 
 /**
  * Returns the columns that a statement reads, each with a column that has its field in the rows of another version of a union. `spelled`
- * are those that it names too.
+ * are those that it names too. Of those `inside` a value that it reads whole, the plan does not tell whether it takes the other as well.
  */
 export async function unionPairs(
   job: Job,
   view: TopicView,
-  { used, spelled }: { readonly used: ReadonlySet<Column>; readonly spelled: ReadonlySet<Column> },
+  { used, spelled, inside }: Readonly<Record<'used' | 'spelled' | 'inside', ReadonlySet<Column>>>,
   all: readonly Column[],
   layouts: Layouts,
 ): Promise<ColumnPair[]> {
@@ -69,8 +69,10 @@ export async function unionPairs(
     })
   }
   const backward = kept.map(({ from, to }) => ({ from: to, to: from }))
-  const ofOlder = pairsAt(used, backward).filter(({ other }) => !spelled.has(other))
-  const ofNewer = [...pairsAt(used, kept), ...pairsAt(doubled, vacated)].filter(({ other }) => !used.has(other))
+  const ofOlder = pairsAt(used, backward).filter(({ column, other }) => inside.has(column) || !spelled.has(other))
+  const ofNewer = [...pairsAt(used, kept), ...pairsAt(doubled, vacated)].filter(
+    ({ column, other }) => inside.has(column) || !used.has(other),
+  )
   return [...ofOlder.map((pair): ColumnPair => ({ ...pair, isBranch: true })), ...ofNewer]
 }
 

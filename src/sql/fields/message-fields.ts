@@ -347,9 +347,9 @@ export class MessageFields {
 
   /** A malformed message has no fields, unless it is JSON with their names. An erasure cannot rely on that, and must search `value` too. */
   #malformedGaps(field: Field, name: string, isNull: string): ValueGap[] {
-    const { isErasure, inspection } = this.#statement
+    const { isErasure, searchesMessages } = this.#statement
     const files = this.lacking.withMalformed
-    if (files === null || (isErasure && inspection.recordNames.includes('value'))) return []
+    if (files === null || searchesMessages) return []
     const schemas = this.#view.columns.some(one => one.name === schemaColumn) ? [`${rowAlias}.${valueAt([schemaColumn, 'id'])}`] : []
     const hasNoSchema = [...schemas, ...(this.#decoded ? [decodedSchema] : [])].map(id => ` AND ${id} IS NULL`).join('')
     const keys = new Set(

@@ -116,7 +116,7 @@ export async function schemaGapsOf(
   }
 
   const renamed = [...spelled].flatMap(column => renamedFrom(column, changes, all).map((other): ColumnPair => ({ column, other })))
-  const ofUnions = await unionPairs(job, view, { used, spelled }, all, services.layouts)
+  const ofUnions = await unionPairs(job, view, { used, spelled, inside: spelled.difference(new Set(read)) }, all, services.layouts)
   const pairs = [
     ...renamed.filter(({ other }) => !spelled.has(other)),
     ...ofUnions.filter(({ column, other }) => spelled.has(column) || !used.has(other)),

@@ -17,6 +17,8 @@ export interface Statement {
   readonly names: ReadonlySet<string>
   readonly gaps: Gaps
   readonly isErasure: boolean
+  /** Whether the condition of the erasure reads the text of the messages. */
+  readonly searchesMessages: boolean
   /** Returns the statement with a change, unless that does not help. */
   suggest(change: Change): Promise<Suggestion[]>
 }

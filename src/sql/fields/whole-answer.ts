@@ -74,6 +74,7 @@ class Answering implements UsingStatement {
   readonly written: ReadonlySet<string>
   readonly gaps = new Gaps()
   readonly isErasure: boolean
+  readonly searchesMessages: boolean
   readonly #question: Question
   readonly #views: readonly WholeView[]
   readonly #readings: SecondReadings
@@ -91,6 +92,7 @@ class Answering implements UsingStatement {
     this.names = new Set(this.inspection.names.map(folded))
     this.written = new Set(inspection.names.map(folded))
     this.isErasure = question.written !== undefined && question.allowIncomplete === undefined
+    this.searchesMessages = this.isErasure && question.written!.recordNames.some(name => /^(record)?value$/.test(name))
     this.#question = question
     this.#views = question.views.map((view, at) => new WholeView(view, lacking[at]!, this, question.keepsFirstValues === true))
     this.#readings = new SecondReadings(question.sql, this, this.#views)

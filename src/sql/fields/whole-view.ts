@@ -60,7 +60,12 @@ export class WholeView {
     this.#statement = statement
     this.#rows = topic.rows
     this.#hasFirstValues = !keepsFirstValues && hasFirstValues(topic)
-    this.#rules = { names: statement.names, split: twins => this.#split(twins), readingOf: field => this.#readingOf(field) }
+    this.#rules = {
+      names: statement.names,
+      split: twins => this.#split(twins),
+      mayBeUnion: twins => this.mayBeUnion(twins),
+      readingOf: field => this.#readingOf(field),
+    }
   }
 
   get fields(): Field[] {

@@ -50,12 +50,13 @@ async function expectBranchesInTable(site: Site): Promise<void> {
   const select = (items: string) => site.sql(`SELECT ${items} FROM events ORDER BY "offset"`)
   await select('*')
   const expected = {
-    'd.A.x': [[1, null, 1], /"d"."A"."x": 1 row in "d"."x"/],
-    'd.x': [[null, 1, null], /"d"."x": 2 rows in "d"."A"."x"/],
-    "m['k'].x": [[null, 2, null], /"m"."x": 2 rows in "m"."A"."x"/],
-    'n_struct.int': [[3, null, 3], /"n_struct"."int": 1 row in "n"/],
-    n: [[null, 3, null], /\("n": 2 rows in "n_struct"\)/],
-    'event.Paid.Paid.amount': [[null, null, null], /3 rows in "event"."Paid"."amount"/],
+    'd.A.x': [[1, null, 1], /"d"."A"."x" of events is in "d"."x"/],
+    'd.x': [[null, 1, null], /"d"."x" of events is in "d"."A"."x"/],
+    "m['k'].x": [[null, 2, null], /"m"."x" of events is in "m"."A"."x"/],
+    "m['k'].A.x": [[2, null, 2], /"m"."A"."x" of events is in "m"."x"/],
+    'n_struct.int': [[3, null, 3], /"n_struct"."int" of events is in "n"/],
+    n: [[null, 3, null], /n is not always a number|"n" of events is in "n_struct"/],
+    'event.Paid.Paid.amount': [[null, null, null], /is in "event"."Paid"."amount"/],
     'coalesce(d.x, d.A.x)': [[1, 1, 1], /^$/],
     'event.Paid.amount': [[5, 5, 5], /^$/],
     'payment.till': [[4, 4, 4], /^$/],
@@ -63,7 +64,7 @@ async function expectBranchesInTable(site: Site): Promise<void> {
   for (const [item, [values, warning]] of Object.entries(expected)) {
     const found = await select(`(${item})::INT`)
     assert.deepEqual(found.rows.flat(), values, item)
-    assert.match(found.warning, warning, item)
+    assert.match(found.warning, warning)
   }
   assert.equal((await select('event')).warning, '')
   const { columnFlaws } = await site.api.call('GET /topics/:topic/table', { topic: 'events' })
@@ -73,7 +74,7 @@ async function expectBranchesInTable(site: Site): Promise<void> {
   )
   // SQL still warns after another program has rewritten the files.
   await site.reader.ask({ op: 'zorder', table: join(site.broker.store, 'topics', 'events'), columns: ['offset'] })
-  assert.match((await select('d.x')).warning, /"d"."x": 2 rows in "d"."A"."x"/)
+  assert.match((await select('d.x')).warning, /"d"."x" of events is in "d"."A"."x"/)
 }
 
 /** The notes have the values that 0.9.0 gives each query for `wide`, `narrow`, `wide` and `restored`, from a twin of the source. */

@@ -48,7 +48,7 @@ const edits: Readonly<Record<string, (source: string) => string>> = {
 
 /** Tests of what users run: the command, the package and the guides, and how a broker loads its code and sets the flags of V8. */
 export function needsSource(path: string): boolean {
-  return /^test\/(cli|package|guides|broker\/first-use|storage\/compiler-flags)\b/.test(path)
+  return /^test\/(cli|package|guides|broker\/(first-use|compiled-code)|storage\/compiler-flags)\b/.test(path)
 }
 
 let building: Promise<void> | undefined
