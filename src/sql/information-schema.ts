@@ -65,7 +65,7 @@ async function columnRowsOf(job: Job, topics: readonly TopicRecord[], catalog: C
     const fields = await catalog
       .columnsOf(topic)
       .catch((error: unknown) => (error instanceof DeltaError ? [] : Promise.reject(error as Error)))
-    const rules = { names: new Set<string>(), split: <T>(twins: T): T[] => [twins], readingOf: () => undefined }
+    const rules = { names: new Set<string>(), split: <T>(twins: T): T[] => [twins], mayBeUnion: () => false, readingOf: () => undefined }
     // The columns are grouped by their fields, which only the internal names tell.
     const shown = new Map(isAttached(topic) ? [] : fields.map(({ name, physicalName }) => [physicalName, name]))
     const internal = isAttached(topic) ? fields : fields.map(field => ({ ...field, name: field.physicalName }))
