@@ -115,7 +115,10 @@ describe('the schemas of a link', { concurrency: 3 }, () => {
     await from.side.send('orders', valueOf(20, 20, 7), valueOf(guid, 22), valueOf(99, 1))
     await to.side.caughtUp(from.side, 'orders')
     const sums = ['sql', '--csv', 'SELECT sum(total), sum(tax.total), count(*) FROM orders']
-    assert.match((await to.side.run(sums)).error, /1 row of orders cannot be read.*unknown schema/)
+    assert.match(
+      (await to.side.run(sums)).error,
+      /A message of orders cannot be read, because its schema is unknown, as at partition 0, offset 2/,
+    )
     assert.match(await to.side.ok([...sums, '--allow-incomplete']), /^42,7,3\r?$/m)
     assert.equal((await to.registry.ok('GET /schemas/ids/40')).schema, other)
     await to.registry.refused(40403, 'GET /schemas/ids/99')
