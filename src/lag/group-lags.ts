@@ -153,13 +153,27 @@ export class GroupLags {
     const sample = async (): Promise<void> => {
       const startedMs = env.clock.monotonic()
       await scope.attempt(
-        () => this.#measure(false),
+        async () => (await this.#hasActiveGroup()) && (await this.#measure(false)),
         error => this.#failed(error),
       )
       const restMs = Math.min(SAMPLE_PAUSE_MS_MAX, SAMPLE_FACTOR * (env.clock.monotonic() - startedMs))
       this.keepSampling(scope, Math.max(SAMPLE_EVERY_MS, restMs))
     }
     if (!engine.isReadOnly) scope.schedule(pauseMs, () => void sample())
+  }
+
+  /** Without one, nothing is sampled, so that idle brokers send each other nothing. */
+  async #hasActiveGroup(): Promise<boolean> {
+    const { clock } = this.#sources.env
+    const [sinceMs, timeSlice] = [clock.now() - STALL_MS, new TimeSlice(clock)]
+    const all = [this.#sources.groups.offsets.progress(), shareProgressOf(this.#sources)]
+      .values()
+      .flatMap<TopicProgress | Progress>(some => some)
+    for (const { members, changedMs, partitions } of all) {
+      if ((members ?? 0) > 0 || changedMs > sinceMs || partitions.some(({ committedMs }) => (committedMs ?? 0) > sinceMs)) return true
+      if (timeSlice.isOver) await timeSlice.next()
+    }
+    return false
   }
 
   /** Waits up to `waitMs` for a measurement, and then returns the previous one. */

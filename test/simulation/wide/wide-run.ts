@@ -36,8 +36,8 @@ const HEALTHY: readonly FaultRule[] = [{ delayMs: [5, 25] }]
 const FAULTY: readonly FaultRule[] = [{ delayMs: [5, 25], failBefore: 0.005, loseReply: 0.005, landLate: 0.002 }]
 const TOPICS_PER_REQUEST = 100
 const REST_LIMIT_MS = 600_000
-/** Tables are merged and get their checkpoints within five minutes of their last flush. */
-const QUIET_MS = 360_000
+/** Tables are merged and get their checkpoints within five minutes of their last flush, and coordinators their snapshots within ten. */
+const QUIET_MS = 660_000
 const IDLE_MINUTES = 2
 
 /** `onPhase` is told what begins. Only one run at a time. */
