@@ -1,31 +1,50 @@
 /** Code to copy. */
-import { Tabs } from '@base-ui/react/tabs'
 import { Check, Copy } from 'lucide-react'
-import { useState } from 'react'
-import type { ReactNode } from 'react'
+import { useId, useState } from 'react'
+import type { KeyboardEvent, ReactNode } from 'react'
 
 export interface Snippet {
   readonly name: string
   readonly code: string
 }
 
+/** The tabs are plain buttons, because those of the library would take the console beyond its budget of bytes. */
 export function Snippets({ label, snippets }: { label: string; snippets: readonly Snippet[] }): ReactNode {
+  const [id, [chosen, choose]] = [useId(), useState<string>()]
+  const shown = snippets.find(({ name }) => name === chosen) ?? snippets[0]
+  if (shown === undefined) return null
+  const at = snippets.indexOf(shown)
+  const onKeyDown = (event: KeyboardEvent<HTMLElement>): void => {
+    const next = { ArrowLeft: at - 1, ArrowRight: (at + 1) % snippets.length, Home: 0, End: -1 }[event.key]
+    if (next === undefined) return
+    event.preventDefault()
+    ;[...event.currentTarget.parentElement!.querySelectorAll('button')].at(next)!.focus()
+  }
   return (
-    <Tabs.Root className="snippets" defaultValue={snippets[0]?.name}>
-      <Tabs.List className="tabs" aria-label={label} activateOnFocus>
-        {snippets.map(({ name }) => (
-          <Tabs.Tab key={name} value={name}>
+    <div className="snippets">
+      <div className="tabs" role="tablist" aria-label={label}>
+        {snippets.map(({ name }, index) => (
+          <button
+            key={name}
+            id={`${id}-${index}`}
+            type="button"
+            role="tab"
+            aria-selected={index === at}
+            aria-controls={index === at ? id : undefined}
+            tabIndex={index === at ? 0 : -1}
+            onFocus={() => choose(name)}
+            onClick={() => choose(name)}
+            onKeyDown={onKeyDown}
+          >
             {name}
-          </Tabs.Tab>
+          </button>
         ))}
-      </Tabs.List>
-      {snippets.map(({ name, code }) => (
-        <Tabs.Panel key={name} value={name} className="snippet" tabIndex={-1}>
-          <CopyButton label="Copy the code" text={code} />
-          <pre tabIndex={0}>{colored(code)}</pre>
-        </Tabs.Panel>
-      ))}
-    </Tabs.Root>
+      </div>
+      <div key={shown.name} id={id} className="snippet" role="tabpanel" aria-labelledby={`${id}-${at}`}>
+        <CopyButton label="Copy the code" text={shown.code} />
+        <pre tabIndex={0}>{colored(shown.code)}</pre>
+      </div>
+    </div>
   )
 }
 

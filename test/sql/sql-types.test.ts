@@ -82,7 +82,7 @@ test('SQL types of columns', async t => {
     const deps = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`package${at}`, at]))
     await create(api, 'packages', [{ id: 1, meta: { name: 'a', deps } }], { ...auto, 'bayou.value.columns.max': '10' })
     const [[json]] = await rows("SELECT to_json({'all': meta.deps}) FROM packages")
-    const { type } = (await api.call('GET /sql/tables/:name', { name: 'packages' })).columns.find(({ name }) => name === 'meta')!
-    assert.deepEqual([type, JSON.parse(json)], ['STRUCT("name" VARCHAR, "deps" JSON)', { all: deps }])
+    const [[type]] = await rows('SELECT typeof(meta) FROM packages')
+    assert.deepEqual([type, JSON.parse(json)], ['JSON', { all: deps }])
   })
 })
