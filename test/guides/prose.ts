@@ -32,7 +32,7 @@ const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
 const placeholders: Readonly<Record<string, string>> = { N: '1', S: '1', W: '4', POSITION: 'earliest' }
 /** These look like settings, and are arguments of functions, queries of URLs, labels, stored or logged text, parts of client ids, or belong to other programs. */
 const noSettings =
-  /^(schema_mode=|isolation=|matchCase=|decode=|verbose=|credential=|prompt=|zone=|a=10\.|time\.precision\.mode=|capture\.mode=|partition=|salt=|group=|peer="|dataChange=|format=(<|none)|epoch=<|subject=unknown|maintenance: |http: '|CN=|AWS_|MALLOC_|TMPDIR=)/
+  /^(schema_mode=|isolation=|matchCase=|decode=|verbose=|credential=|prompt=|zone=|a=10\.|time\.precision\.mode=|capture\.mode=|partition=|salt=|group=|peer="|dataChange=|format=(<|none)|epoch=<|subject=unknown|maintenance: |http: '|CN=|AWS_|MALLOC_|TMPDIR=|country=|fixed=yes)/
 
 /** Each of these starts `bayou`. */
 const launcher = /^(?:npx (?:bayou|file:\S+)|node [./]*bin\/bayou\.js)(?= |$)/

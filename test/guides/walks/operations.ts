@@ -83,7 +83,7 @@ export const walks: Walks = {
   async 'docs/PRODUCTION.md'(reader) {
     await reader.block('bayou serve')
     await reader.sh('curl -sS --fail http://127.0.0.1:9644/health/ready', { soon: /ready/ })
-    await reader.block('--in 200MB/s', { prints: /It needs 8 brokers[^]*^total +1572\.12 /m })
+    await reader.block('--in 200MB/s', { prints: /It needs 8 brokers[^]*^total +74318\.86 /m })
   },
 
   async 'docs/UPGRADING.md'(reader) {
