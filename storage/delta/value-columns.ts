@@ -212,7 +212,7 @@ function withZone(type: DeltaType, { isLocal }: Pick<ValueField, 'isLocal'>): De
 
 const localTimes = new WeakMap<Metadata, readonly string[]>()
 
-/** Returns the `pathName` of each leaf of the type `timestamp_ntz`, whoever has added it. */
+/** Returns the `pathName` of each leaf of the type `timestamp_ntz`, including those that other programs added. */
 export function localTimesOf(metadata: Metadata): readonly string[] {
   const pathsIn = (type: DeltaType | undefined, path: ColumnPath): string[] => {
     if (typeof type !== 'object') return type === LOCAL ? [pathName(path)] : []

@@ -1,4 +1,4 @@
-/** Gives the messages that are stored as bytes the columns that their table lacks, for one query. */
+/** Decodes messages that are stored as bytes into the columns that their table lacks, for one query. */
 import type { Metadata } from '../../../storage/delta/actions.ts'
 import { asBytesReasons, isUnread } from '../../../storage/values/as-bytes-reasons.ts'
 import type { AsBytesReason } from '../../../storage/values/as-bytes-reasons.ts'

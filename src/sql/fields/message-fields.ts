@@ -142,7 +142,7 @@ export class MessageFields {
     )
   }
 
-  /** Lets `find` decode the columns of JSON that the statement names. Returns false if there are no further ones. */
+  /** Marks the JSON columns that the statement names, so that `find` decodes them. Returns false if it marks none. */
   openJson(): boolean {
     const { columns, roots, table, progress } = this.#view
     const all =

@@ -1,6 +1,6 @@
 /**
  * Of a field that an object has twice, consumers take the last value. DuckDB's JSON functions take the first, and so did the columns that
- * releases before 0.8.0 wrote. This gives a statement the last value of these, or else finds a lack.
+ * releases before 0.8.0 wrote. This module reads the last value instead, or reports that it cannot.
  */
 import { hasRepeatedFields } from '../../../storage/delta/column-flaws.ts'
 import type { TableFile } from '../../../storage/delta/table-file.ts'

@@ -1,6 +1,6 @@
 /**
  * The names by which a statement knows the columns of a view. A view works with internal names (`storage/record-names.ts`), and its
- * outermost SELECT gives them those of the table, and any other that the statement uses.
+ * outermost SELECT renames the columns as in the table, and adds the aliases that the statement uses.
  */
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import { internalName, recordNameOf, recordParts, storedName, yieldedParts } from '../../../storage/record-names.ts'

@@ -205,7 +205,7 @@ export class Slots {
     this.#schema.empties.push({ parent: object.node, field })
   }
 
-  /** Gives the aliases of a member their own columns in the next attempt, because an object has had it twice. Returns false if none is left. */
+  /** An object has two spellings of a member, so each gets a column in the next attempt. Returns false if it has no aliases left. */
   separate({ parent, aliases }: Member): boolean {
     const nodes = Array.from(aliases ?? [], ([field, shape]) => this.#schema.inferred(parent, field, shape))
     if (nodes.some(node => node instanceof FieldNode)) this.#schema.encodeAgain()

@@ -22,7 +22,7 @@ import { safeNameOf } from '../../../sql/fields/shown-names.ts'
 import type { BrokerContext } from './context.ts'
 import { answerQuery, apiErrorOf, conditionOf, findTopic } from './sql.ts'
 
-/** Runs of consecutive matches that one query returns, beyond one for each partition. Further ones need another query. */
+/** The most runs of consecutive matches that one query returns, besides one for each partition. The rest need another query. */
 export const RUNS_PER_QUERY = 50_000
 const YEAR_10000_MS = Date.UTC(10_000, 0)
 
