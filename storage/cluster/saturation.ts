@@ -27,6 +27,8 @@ const SAMPLE_MS_MAX = 2000
 /** A broker is saturated after this time under pressure. Time without pressure is deducted `RELIEF` times. */
 const SATURATED_MS = 8000
 const RELIEF = 2
+/** For this long after a start, busy threads say nothing of the load: the code is not compiled yet, and all clients connect at once. */
+export const WARM_UP_MS = 30_000
 /** A write to the lane waits for the line if it takes this much longer than two small ones, and at least so many bytes are pending. */
 const QUEUED = { ms: 500, bytes: 256 * 1024 } as const
 /** A store that needs this long for a small write is the cause of waiting appends, and would be for other brokers too. */
@@ -40,6 +42,7 @@ const KEPT = { firstMs: 3_600_000, growth: 4, maxMs: 24 * 3_600_000 } as const
 
 export class Saturation {
   readonly #deps: SaturationConfig
+  readonly #warmMs: number
   #sampledMs: number
   #committedSeq = 0
   #pressedMs = 0
@@ -50,6 +53,7 @@ export class Saturation {
   constructor(deps: SaturationConfig) {
     this.#deps = deps
     this.#sampledMs = deps.env.clock.monotonic()
+    this.#warmMs = this.#sampledMs + WARM_UP_MS
   }
 
   /** Bytes per second. Undefined unless this broker was saturated recently. */
@@ -63,7 +67,7 @@ export class Saturation {
     const { env, areThreadsBusy } = this.#deps
     const nowMs = env.clock.monotonic()
     const elapsedMs = Math.min(nowMs - this.#sampledMs, SAMPLE_MS_MAX)
-    const cause = areThreadsBusy?.() === true ? 'threads' : this.#doWritesQueue(queues) ? 'writes' : null
+    const cause = areThreadsBusy?.() === true && nowMs >= this.#warmMs ? 'threads' : this.#doWritesQueue(queues) ? 'writes' : null
     if (this.#pressedMs === 0) this.#advancedMs = Infinity
     else if (queues.committedSeq !== this.#committedSeq) this.#advancedMs = nowMs
     // A lane that stands still is not saturated but broken, and a move could not end. But on a saturated line, one write can hold it up

@@ -1,5 +1,6 @@
 /** Where each leader costs money, one broker leads a small load. */
 import assert from 'node:assert/strict'
+import { WARM_UP_MS } from '../../../storage/cluster/saturation.ts'
 import { internalBundle } from '../../../storage/journal/cluster-changes.ts'
 import { shardIdsOf } from '../../../storage/journal/shards.ts'
 import { away, clusterTest } from './support.ts'
@@ -114,6 +115,7 @@ clusterTest('a leader with busy threads gives its active topics away, and gets t
 
 clusterTest('a leader that is too busy to read heartbeats within their interval still gives topics away', async cluster => {
   const { nodes, topics } = await packed(cluster, defaults)
+  await cluster.pass(WARM_UP_MS)
   nodes[0].areThreadsBusy = true
   nodes[0].gate = (operation, key) => (operation === 'get' && key.startsWith('meta/brokers/') ? cluster.pass(2500) : undefined)
   await load(cluster, topics, MiB, 20)
@@ -130,6 +132,7 @@ clusterTest('a leader with a narrow line to the store gives topics away', async 
 for (const cause of ['traffic', 'threads']) {
   clusterTest(`topics that have just been taken over spread at once because of ${cause}`, async cluster => {
     const { nodes, topics } = await packed(cluster, defaults)
+    await cluster.pass(WARM_UP_MS)
     cluster.crash(nodes[0])
     await cluster.produce(topics)
     nodes[2].areThreadsBusy = cause === 'threads'

@@ -19,9 +19,10 @@ function saturationOn(monotonic: () => number, areThreadsBusy: boolean, outageMs
 }
 
 /** Keeps the threads busy after each pause, and returns the hours for which each verdict lasts. A pause begins when a verdict ends. */
-function hoursKept(pausesInHours: readonly number[], busyMs = 8000): number[] {
+function hoursKept(pausesInHours: readonly number[], busyMs = 8000, ageMs = 60_000): number[] {
   let nowMs = 0
   const saturation = saturationOn(() => nowMs, true)
+  nowMs += ageMs
   return pausesInHours.map(pause => {
     nowMs += pause * HOUR_MS
     for (let ms = 0; ms < busyMs; ms += SAMPLE_MS) {
@@ -37,6 +38,11 @@ function hoursKept(pausesInHours: readonly number[], busyMs = 8000): number[] {
 test('a first verdict lasts an hour, however long the pressure was', () => {
   assert.deepEqual(hoursKept([0]), [1])
   assert.deepEqual(hoursKept([0], 600_000), [1])
+})
+
+test('the rush of clients at the start of a broker is no verdict, unless it lasts', () => {
+  assert.deepEqual(hoursKept([0], 30_000, 0), [0])
+  assert.deepEqual(hoursKept([0], 40_000, 0), [1])
 })
 
 test('each repeat lasts longer, up to a day, until one comes late', () => {
