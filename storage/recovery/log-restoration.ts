@@ -8,7 +8,7 @@ import { isAttached } from '../journal/locations.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import { retry } from '../tasks/retry.ts'
-import { TimeSlice } from '../tasks/time-slices.ts'
+import { SliceQueue, TimeSlice } from '../tasks/time-slices.ts'
 import type { Incarnation, ShardId } from '../types.ts'
 import { LostOffsets } from './lost-offsets.ts'
 import { areCommitsCovered, isTableAhead, isTableCovered } from './newest-commits.ts'
@@ -18,6 +18,8 @@ import type { LedShard } from '../shard/led-shard.ts'
 
 /** Tables that are read at once: enough to use all connections for reads while others wait for their listing. */
 const TABLES_AT_ONCE = 256
+/** The clients of these topics wait, and their retries fill the turns of the event loop between two slices. */
+const SLICE_MS = 25
 
 type Warn = (message: string, fields: Readonly<Record<string, unknown>>) => void
 type ShardsById = ReadonlyMap<ShardId, LedShard>
@@ -129,7 +131,7 @@ function mayBeCopy({ journal, incarnation }: LogRestorationDependencies): boolea
 
 /** Works in slices, because this process may be serving other topics. */
 async function replay({ clock }: Env, shards: ShardsById, state: RecoveredState, lostOffsets: LostOffsets | undefined): Promise<void> {
-  const timeSlice = new TimeSlice(clock)
+  const timeSlice = new TimeSlice(clock, SLICE_MS, new SliceQueue(clock))
   for (const partition of state.partitions) {
     logOf(shards, partition.shardId, partition.partition)?.restore(partition)
     if (timeSlice.isOver) await timeSlice.next()
