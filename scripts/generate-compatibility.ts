@@ -10,7 +10,7 @@ import { ruleOf } from '../src/api/access/access-rules.ts'
 import { registry } from '../src/api/registry.ts'
 import { areas, kafkaApis } from './kafka-apis.ts'
 import { otherProgramsMatrix } from './other-programs-matrix.ts'
-import { registryDifferences, registryTable } from './registry-compatibility.ts'
+import { registryTable } from './registry-compatibility.ts'
 import { wrapMarkdown } from './wrap-markdown.ts'
 
 const root = new URL('../', import.meta.url)
@@ -86,22 +86,9 @@ const differences = [
   'All topic configs of Kafka 4.4 and 3.9 are accepted, kept and shown. [Configuration](CONFIG.md#configs-of-topics) says which of them have no effect here, such as those for index files and tiered storage. Regular expressions of client-metrics ' +
     'subscriptions have the syntax of RE2.',
   'Timeouts of sessions, rebalances and transactions are paused while the object store is unavailable.',
-  'In a cluster, [kafkajs](KAFKAJS.md#several-brokers) and the clients of [`one.address`](CLUSTERS.md#one-address) see one node, and their requests are passed on to the leaders. ' +
-    'In Kafka, a group rebalances whenever its leader joins again. If that leader is such a client and sends no software name in ApiVersions, like kafkajs, Bayou rebalances only if it computes a different assignment.',
-  'A client that sends no software name in ApiVersions and uses Produce up to v7 is treated as kafkajs. Its empty Produce requests are refused. Because kafkajs can reuse sequence numbers, its batch is dropped as a duplicate only if the records also equal the stored ones.',
-  'If a reassignment names different leaders for the partitions of a topic, the whole topic, or each shard of a split one, moves to one of them. A reassignment may name a broker twice, ' +
-    'and can be cancelled even after it has finished ' +
-    '([reassignments](CLUSTERS.md#reassignments)). A broker that does not lead a partition answers WriteTxnMarkers, ShareFetch and ShareAcknowledge ' +
-    'with NOT_LEADER_OR_FOLLOWER, and only the coordinator describes the offsets of share groups.',
-  'For a consumer that is far behind, Bayou rebuilds batches from the files of the table. If producers used different codecs for the records of one file, these batches are sent uncompressed, unless the topic has a `compression.type`. Snappy has the framing of Java if all records of the file had it, and is otherwise one raw block.',
-  'From EndTxn v5 on, an attempt to commit a transaction that the coordinator has already aborted gets `PRODUCER_FENCED` instead of `INVALID_TXN_STATE`, so that Kafka Streams recovers after a timeout.',
-  'A fetch that leaves records behind is answered at once, even with fewer bytes than `fetch.min.bytes`. Kafka waits if that minimum is more than the limits of the partitions allow.',
-  'ListOffsets by timestamp finds records only. Kafka can also return the offset of a transaction marker, which has the time of the broker.',
-  'If a batch of an idempotent producer is refused with a retriable error, its later batches for that partition get NOT_LEADER_OR_FOLLOWER until the refused one is sent again, for up to 30 s. This keeps the batches in order. It also avoids OUT_OF_ORDER_SEQUENCE_NUMBER, after which librdkafka may write batches twice.',
-  'AlterConfigs resets the configs that a request omits, as in Kafka, but not those named `bayou.*`. DeleteShareGroupOffsets succeeds for every topic that exists.',
-  'In groups of the consumer protocol, a member may repeat a heartbeat whose response was lost: a static member can join again under its own member id, and the previous epoch of a member is valid until its epoch changes. Kafka refuses ' +
-    'the first with UNRELEASED_INSTANCE_ID and the second with FENCED_MEMBER_EPOCH if two responses in a row were lost. Target assignments are computed at once; only groups of more than 200 members wait up to a second.',
-  'Consumers of the message formats 0 and 1 get uncompressed messages, also of zstd batches, and the first message of a response is whole even if it exceeds their fetch size.',
+  'In a cluster, [kafkajs](KAFKAJS.md#several-brokers) and the clients of [`one.address`](CLUSTERS.md#one-address) see one node, and their requests are passed on to the leaders.',
+  'A [reassignment](CLUSTERS.md#reassignments) moves the whole topic, or each shard of a split one, to one leader.',
+  'AlterConfigs resets the configs that a request omits, as in Kafka, but not those named `bayou.*`.',
   'Every member of a share group is assigned all partitions of its topics. `share.partition.max.record.locks` counts unfinished records only, so one slow record does not stop its partition.',
   'If the dead-letter topic of a share group is unavailable, Bayou keeps retrying, whereas Kafka drops the dead letter after five attempts. A record that is too large for that topic is written there without its key and value ([dead-letter topics](GROUPS.md#dead-letter-topics)).',
   'A committed offset [does not expire](GROUPS.md#how-long-offsets-are-kept) while its topic has the next record.',
@@ -117,6 +104,7 @@ export function compatibilityDocument(): string {
     'Where Bayou differs from Apache Kafka 4.4, and which APIs, clients and Delta programs work with it. [Testing](internals/TESTING.md#compatibility) has the methods.',
     '## Intentional differences',
     differences.map(line => `- ${line}`).join('\n'),
+    'Authors of clients find further differences in [Details of the Kafka protocol](internals/KAFKA.md).',
     '## Not implemented',
     'These APIs of Kafka 4.4 are not advertised, so clients do not try to use them.',
     missing(),
@@ -131,14 +119,13 @@ export function compatibilityDocument(): string {
     '## Clients',
     'The pages for [kafkajs](KAFKAJS.md) and for [other clients](CLIENTS.md) have their settings. The table counts the cases that pass in the suite of each client.',
     clientTable(),
-    'The options of kafkajs, librdkafka and Java are [compared with Apache Kafka](internals/TESTING.md#compatibility). With several brokers, a fetch of kafkajs waits for at most three seconds, whatever its `maxWaitTimeInMs`, and less until the first heartbeat of the consumer.',
+    'The options of kafkajs, librdkafka and Java are [compared with Apache Kafka](internals/TESTING.md#compatibility).',
     'These clients, kafkajs and @platformatic/kafka work with TLS, client certificates, the four SASL mechanisms and ACLs. Kafka Streams 4.4.0 works with `group.protocol=streams` and `exactly_once_v2`. ' +
       'The .NET client (Confluent.Kafka) is built on librdkafka, but has not been tried itself.',
     '## Schema registry',
     'The serializers of Python and Node work with the [registry](SCHEMAS.md), and so do these clients:',
     registryTable(),
-    "Karapace's other cases expect its own messages, ids from 1, or one of these differences:",
-    registryDifferences.map(text => `- ${text}`).join('\n'),
+    "Karapace's other cases expect its own messages, ids from 1, or [other details](internals/KAFKA.md#the-schema-registry).",
     '## Old clients',
     'These releases have produced, consumed in a group and committed offsets.',
     table(['Client', 'Releases', 'Notes'], oldClients),

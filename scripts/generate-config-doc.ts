@@ -1,19 +1,24 @@
 /** Writes docs/CONFIG.md from the declarations in src/config/settings.ts and src/topics/topic-configs.ts. */
 import { writeFileSync } from 'node:fs'
 import { defaultText } from '../src/config/print.ts'
-import { defaultConfig, flagName, presets, sections, settingOf, variableName } from '../src/config/settings.ts'
+import { defaultConfig, presets, sections, settingOf } from '../src/config/settings.ts'
 import type { SettingName } from '../src/config/settings.ts'
 import { defaultTopicConfig, topicConfigs } from '../src/topics/topic-configs.ts'
 import { wrapMarkdown } from './wrap-markdown.ts'
 
+const NO_EFFECT = 'Has no effect: '
+
 export function configDocument(): string {
   const ownFirst = topicConfigs.toSorted((a, b) => Number(b.name.startsWith('bayou.')) - Number(a.name.startsWith('bayou.')))
-  const rows = ownFirst.map(definition => {
+  const isIgnored = ({ documentation }: { documentation: string }): boolean => documentation.startsWith(NO_EFFECT)
+  const ignored = Map.groupBy(topicConfigs.filter(isIgnored), ({ documentation }) => documentation.slice(NO_EFFECT.length))
+  const effective = ownFirst.filter(definition => !isIgnored(definition))
+  const rows = effective.map(definition => {
     const value = defaultTopicConfig(definition, defaultConfig())
     const cells = [
       `\`${definition.name}\``,
       definition.setting === undefined ? (value === '' ? 'empty' : `\`${value}\``) : `the broker's \`${definition.setting}\``,
-      definition.documentation,
+      withoutUnit(definition.name, definition.documentation),
     ]
     return `| ${cells.join(' | ')} |`
   })
@@ -23,11 +28,15 @@ export function configDocument(): string {
     '',
     'Set topic configs when you create a topic (`kafka-topics.sh --create --config …`), or change them while it is in use (`kafka-configs.sh --alter`).',
     '`kafka-topics.sh` itself rejects names that begin with `bayou.`, so set those with `kafka-configs.sh` or an admin client.',
-    'Bayou accepts and reports all topic configs of Kafka 4.4 and 3.9. The table marks those that have no effect, and the broker logs their names when the topic is created or altered.',
+    'Bayou accepts and reports all topic configs of Kafka 4.4 and 3.9.',
     '',
     '| Config | Default | Description |',
     '|---|---|---|',
     ...rows,
+    '',
+    'These configs have no effect, and the broker logs their names when a topic is created or altered:',
+    '',
+    ...Array.from(ignored, ([reason, configs]) => `- ${configs.map(({ name }) => `\`${name}\``).join(', ')}: ${reason}`),
     '',
   ]
   return wrapMarkdown(lines.join('\n'))
@@ -44,7 +53,7 @@ function configReference(): string {
       'Keywords such as `auto` and `true` are case-insensitive. ' +
       '`bayou config` prints all effective values and their sources. An unknown name or an invalid value fails startup with exit code 2.',
     '',
-    "Bayou's own settings come first. Those marked (Kafka) have the same name and meaning as a Kafka broker config. [Topic configs](#configs-of-topics) are at the end.",
+    'Settings marked (Kafka) have the same name and meaning as a Kafka broker config. A name that ends in `ms` or `bytes` has that unit. [Topic configs](#configs-of-topics) are at the end.',
     '',
     'The flag for `table.flush.interval.ms` is `--table-flush-interval-ms`, and the variable is `BAYOU_TABLE_FLUSH_INTERVAL_MS`. The same rule applies to all settings.',
     '',
@@ -69,7 +78,8 @@ function configReference(): string {
     lines.push(`## ${title}`, '', '| Setting | Default | Valid values | Description |', '|---|---|---|---|')
     for (const name of names) {
       const { doc, allowed, kafka } = settingOf(name)
-      const cells = [`\`${name}\``, `\`${defaultText(name)}\``, allowed.replace(/^an? /, ''), kafka ? `${doc} (Kafka)` : doc]
+      const values = allowed.replace(/^(?:an integer from|an?|one of) /, '')
+      const cells = [`\`${name}\``, `\`${defaultText(name)}\``, values, withoutUnit(name, doc) + (kafka ? ' (Kafka)' : '')]
       lines.push(`| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`)
     }
     lines.push('')
@@ -78,20 +88,12 @@ function configReference(): string {
   for (const name of Object.keys(presets['low-latency']) as (keyof (typeof presets)['low-latency'])[]) {
     lines.push(`| \`${name}\` | ${presets['low-latency'][name]} | ${presets.balanced[name]} | ${presets['low-cost'][name]} |`)
   }
-  lines.push(
-    '',
-    'The same setting as a flag, an environment variable and a file entry:',
-    '',
-    '```',
-    `bayou serve ${flagName('num.partitions')} 8`,
-  )
-  lines.push(
-    `${variableName('num.partitions')}=8 bayou serve`,
-    "echo 'num.partitions: 8' > bayou.yaml; bayou serve --config bayou.yaml",
-    '```',
-    '',
-  )
-  return lines.join('\n')
+  return `${lines.join('\n')}\n`
+}
+
+/** The page says once that the name has the unit. */
+function withoutUnit(name: string, description: string): string {
+  return /\.(?:ms|bytes)$/.test(name) ? description.replace(/, in (?:milliseconds|bytes)(?=[.:] |\.$| \()/, '') : description
 }
 
 /** True if most of these settings are Kafka's. */

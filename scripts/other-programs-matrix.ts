@@ -5,9 +5,7 @@ import type { TableKind } from '../test/living/cases.ts'
 type Table = (head: readonly string[], rows: readonly (readonly string[])[]) => string
 
 const limits = [
-  "A DELETE, UPDATE, MERGE, overwrite or RESTORE on a topic's own table can fail with a conflict if Bayou commits while it runs, and then changes nothing " +
-    '([what to do](OTHER-PROGRAMS.md#rows-that-other-programs-delete)).',
-  'After an OPTIMIZE with `min_commit_interval`, some versions of the table can have rows twice, until Bayou takes that commit back ([details](OTHER-PROGRAMS.md#faults-of-delta-rs)). Consumers get them once.',
+  'Some of these operations can [fail with a conflict](OTHER-PROGRAMS.md#rows-that-other-programs-delete), or meet a [fault of delta-rs](OTHER-PROGRAMS.md#faults-of-delta-rs).',
   'Spark readStream needs `skipChangeCommits` for commits that delete or update rows. No stream can read past a VACUUM with zero retention.',
   "Pathway's rule stands for a reader that follows the log as Pathway does: if any action of a commit is marked as a data change, it treats all files of that commit as changed data.",
   'DuckDB can only append, must give all columns, and cannot add one.',

@@ -5,7 +5,7 @@ module.exports = {
   manual: [
     { type: 'doc', id: 'README', label: 'Overview' },
     'docs/README',
-    group('Read first', ['GETTING-STARTED', 'CONCEPTS', 'KAFKAJS', 'CLIENTS', 'PRODUCTION']),
+    group('Read first', ['GETTING-STARTED', 'CONCEPTS', 'ENGINES', 'KAFKAJS', 'CLIENTS', 'PRODUCTION']),
     group('Working with data', [
       'GROUPS',
       'INCIDENTS',
@@ -16,6 +16,7 @@ module.exports = {
       'SCHEMAS',
       'CDC',
       'DERIVED',
+      'VIEWS',
       'CATALOGS',
       'TABLE-ACCESS',
       'OTHER-PROGRAMS',

@@ -42,7 +42,6 @@ export const notRun: readonly Entry[] = [
   { page: 'docs/CDC.md', with: 'execute-snapshot', reason: 'needs Kafka Connect; test/debezium/untold.py takes this step' },
   { page: 'docs/CDC.md', with: '/offsets', reason: 'needs Kafka Connect; test/debezium/equality.py takes these steps' },
   { page: 'docs/CONCEPTS.md', with: 'topic.defaults', runBy: 'test/topics/topic-defaults.test.ts' },
-  { page: 'README.md', with: 'npm test', reason: 'runs other tests' },
   { page: 'docs/internals/TESTING.md', language: 'sh', reason: 'runs other tests' },
   { page: 'docs/PERFORMANCE.md', with: 'npm run bench', runBy: '.ci/full.ts' },
   { page: 'bench/README.md', with: 'npm run bench', reason: 'need a quiet machine' },

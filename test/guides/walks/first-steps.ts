@@ -16,7 +16,7 @@ export async function checkFirstTable(reader: Reader): Promise<void> {
 
 export const walks: Walks = {
   async 'README.md'(reader) {
-    // Without the block's `npm ci`, which would replace the packages of this checkout.
+    // Without the block's `npm ci`, which would replace the packages of this checkout, and without its tests.
     await reader.sh(/npm start.*/.exec(reader.text('npm start'))![0])
     const runQuick = () => reader.block("from 'kafkajs'", { prints: /^\{"country":"fr","amount":3\.5\}$/m })
     await runQuick()
@@ -37,9 +37,6 @@ export const walks: Walks = {
     const stop = reader.beside(reader.text('new WebSocket').replace('wss://feed.example.com', 'ws://127.0.0.1:9095'))
     await reader.sh(consume('trades', 2), { soon: /"price":3\.5[^]*"price":4/ }).finally(closeFeed)
     await stop()
-
-    await reader.block('sum(amount)', { soon: /'fr', 7\.5/ })
-
     reader.write('bayou.yaml', 'log.level: debug\n')
     await reader.block('# a flag')
     await reader.inline('bayou config', { prints: /^table\.flush\.interval\.ms +60000/m })
@@ -53,6 +50,22 @@ export const walks: Walks = {
       version: number
     }
     await reader.block('bayou offsets', { replace: ['42', String(version)], prints: /^report +orders +\d +1\b/m })
+  },
+
+  async 'docs/ENGINES.md'(reader) {
+    await reader.sh('bayou serve')
+    await reader.block('produce readings')
+    // In a zone that would move the readings to the next day if they were in UTC.
+    await reader.block('delta_scan', {
+      before: "SET TimeZone = 'Europe/Berlin';",
+      soon: /^\[\(0, datetime\.datetime\(2026, 3, 1, 23, 30\), 21\.5, None, .*\(2, datetime\.datetime\(2026, 3, 1, 23, 32\), None, 'n\/a', /,
+    })
+    await reader.inline('bayou topics alter readings')
+    await reader.sh(produce('readings', `'{"key":"late"}'`))
+    await reader.inline('bayou table readings', { soon: /^value_key +string/m })
+    await reader.block('field.names')
+    await reader.inline('bayou table readings', { soon: /^recordKey +binary[^]*^key +string/m })
+    await reader.block('columns=fixed')
   },
 
   async 'docs/SQL.md'(reader) {

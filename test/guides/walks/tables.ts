@@ -22,11 +22,6 @@ export const walks: Walks = {
     await reader.sh(produce('events', `'{"country":"fr","amount":3.5}'`))
     await reader.run('sql', "SELECT country, amount FROM delta_scan('s3://bucket/topics/events')", { soon: /'fr', 3\.5/ })
     await reader.sh('bayou topics describe payments', { prints: /bayou\.key\.format\W+schema/ })
-
-    await reader.sh(produce('orders', `'{"timestamp":"late"}'`))
-    await reader.inline('bayou table orders', { soon: /bayou\.value\.field\.names=timestamp/ })
-    await reader.block('bayou.value.field.names=timestamp')
-    await reader.inline('bayou table orders', { soon: /recordTimestamp/ })
   },
 
   async 'docs/CDC.md'(reader) {
