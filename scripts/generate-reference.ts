@@ -7,7 +7,7 @@ import { replacePart } from '../bench/report.ts'
 import type { Cli } from '../src/cli/host.ts'
 import { programFor } from '../src/cli/program.ts'
 import { flagName, settingNames } from '../src/config/settings.ts'
-import { routes } from '../src/http/api/contract/routes.ts'
+import { routes } from '../src/contract/routes.ts'
 
 interface Alert {
   readonly alert?: string

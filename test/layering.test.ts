@@ -45,12 +45,13 @@ const srcStages: readonly (readonly string[])[] = [
   ['config', 'patterns'],
   ['logging', 'cost'],
   ['runtime', 'security'],
-  ['quotas', 'http/api/contract'],
+  ['quotas', 'contract'],
+  ['callers', 'display'],
   ['internal-topics'],
   ['metadata'],
   ['topics'],
   ['resource-configs', 'declarations'],
-  ['cluster', 'telemetry', 'server', 'http'],
+  ['cluster', 'telemetry', 'server'],
   ['client'],
   ['peers'],
   ['groups', 'fetch'],
@@ -60,12 +61,14 @@ const srcStages: readonly (readonly string[])[] = [
   ['link'],
   ['produce'],
   ['api'],
-  ['front', 'doctor', 'backup', 'sql'],
-  ['calls', 'views'],
+  ['front', 'backup', 'sql'],
+  ['calls', 'views', 'current'],
+  ['derive'],
+  ['apply', 'http'],
+  ['doctor'],
   ['http/api'],
   ['http/registry', 'http/catalog'],
-  ['publishing', 'current'],
-  ['derive'],
+  ['publishing'],
   ['wiring'],
   ['broker.ts'],
   ['start'],
@@ -197,12 +200,13 @@ describe('layering', () => {
   })
 
   it('only the caller of the gate asks the authorizer for an HTTP request', () => {
+    const servesCallers = /^src\/(?:http|callers|calls|display|views|derive|apply)\//
     const asking = src.filter(
-      file => file.path.startsWith('src/http/') && linesWith(file, /\.authorizer\b|\baccessOf\b|\{[^}]*\bauthorizer\b[^}]*\}/).length > 0,
+      file => servesCallers.test(file.path) && linesWith(file, /\.authorizer\b|\baccessOf\b|\{[^}]*\bauthorizer\b[^}]*\}/).length > 0,
     )
     assert.deepEqual(
       asking.map(({ path }) => path),
-      ['src/http/gate/caller.ts'],
+      ['src/callers/caller.ts'],
     )
   })
 
@@ -398,7 +402,7 @@ function homeProblem(file: SourceFile, { specifier }: Import): string | false {
 /** `storage/lane` for a file in that folder, `src/broker.ts` for one directly in src/, `storage/` for the foundation of storage/. */
 function placeOf(path: string): string {
   const [layer = '', name = '', ...rest] = path.split('/')
-  const service = /^src\/http\/(?:api\/contract|api|registry|catalog)(?=\/)/.exec(path)
+  const service = /^src\/http\/(?:api|registry|catalog)(?=\/)/.exec(path)
   if (service !== null) return service[0]
   return layer === 'storage' && (rest.length === 0 || ['tasks', 'threads', 'json'].includes(name)) ? 'storage/' : `${layer}/${name}`
 }

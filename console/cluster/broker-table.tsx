@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react'
-import type { BrokerStatus, BrokerSummary } from '../../src/http/api/contract/cluster.ts'
+import type { BrokerStatus, BrokerSummary } from '../../src/contract/cluster.ts'
 import { bytes, count, duration } from '../lib/format.ts'
 import { href } from '../lib/router.ts'
 import { DataTable } from '../ui/data-table.tsx'

@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react'
-import type { SettingEntry } from '../../src/http/api/contract/cluster.ts'
+import type { SettingEntry } from '../../src/contract/cluster.ts'
 import { useApi } from '../lib/api.ts'
 import { numberParam, useRoute } from '../lib/router.ts'
 import { useSession } from '../lib/session.ts'

@@ -1,6 +1,6 @@
 import { Waypoints } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { GroupSummary } from '../../src/http/api/contract/groups.ts'
+import type { GroupSummary } from '../../src/contract/groups.ts'
 import { topicOfDerivedId } from '../../src/security/derived-clients.ts'
 import { useApi } from '../lib/api.ts'
 import { count, plural } from '../lib/format.ts'

@@ -1,6 +1,6 @@
 /** Whether a group is catching up, and its lag over time. */
 import type { ReactNode } from 'react'
-import type { GroupDetail } from '../../src/http/api/contract/groups.ts'
+import type { GroupDetail } from '../../src/contract/groups.ts'
 import { ago, compact, count, dateTime, duration, sum } from '../lib/format.ts'
 import { Chart } from '../ui/chart.tsx'
 import { Stat, Stats } from '../ui/layout.tsx'

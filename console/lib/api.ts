@@ -2,9 +2,9 @@
 import { MutationCache, QueryCache, QueryClient, useMutation, useQuery } from '@tanstack/react-query'
 import type { UseQueryResult } from '@tanstack/react-query'
 import { useRef } from 'react'
-import { ApiError } from '../../src/http/api/contract/api-error.ts'
-import { httpClient } from '../../src/http/api/contract/http-client.ts'
-import type { CallKey, Input, Output } from '../../src/http/api/contract/routes.ts'
+import { ApiError } from '../../src/contract/api-error.ts'
+import { httpClient } from '../../src/contract/http-client.ts'
+import type { CallKey, Input, Output } from '../../src/contract/routes.ts'
 import { fetchSignedIn, keepCredentials } from './credentials.ts'
 
 export const api = httpClient({ url: '.', fetch: fetchSignedIn })

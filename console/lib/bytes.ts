@@ -1,5 +1,5 @@
 /** Keys and values, which the API sends as text or as Base64. */
-import type { Bytes } from '../../src/http/api/contract/records.ts'
+import type { Bytes } from '../../src/contract/records.ts'
 
 export function bytesOf(content: NonNullable<Bytes>): Uint8Array<ArrayBuffer> {
   if (typeof content === 'string') return new TextEncoder().encode(content)

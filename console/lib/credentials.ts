@@ -1,5 +1,5 @@
 /** The credentials of this tab: a header that the user has typed, or the tokens of a provider, which are renewed before they expire. */
-import { ApiError } from '../../src/http/api/contract/api-error.ts'
+import { ApiError } from '../../src/contract/api-error.ts'
 import * as signOn from './sign-on.ts'
 import type { ProviderSession } from './sign-on.ts'
 import { stored } from './stored.ts'

@@ -1,5 +1,5 @@
 import { createContext, use } from 'react'
-import type { Session } from '../../src/http/api/contract/cluster.ts'
+import type { Session } from '../../src/contract/cluster.ts'
 
 export const SessionContext = createContext<Session | null>(null)
 

@@ -1,6 +1,6 @@
 /** Sign-in by OpenID Connect. The broker talks to the provider (`src/http/sign-on.ts`); this tab keeps what the next step needs. */
-import { errorOf } from '../../src/http/api/contract/http-client.ts'
-import type { SignOnInput, SignOnOutput, SignOnStep, Tokens } from '../../src/http/api/contract/sign-on.ts'
+import { errorOf } from '../../src/contract/http-client.ts'
+import type { SignOnInput, SignOnOutput, SignOnStep, Tokens } from '../../src/contract/sign-on.ts'
 import { stored } from './stored.ts'
 
 export interface ProviderSession extends Tokens {

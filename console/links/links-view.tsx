@@ -1,6 +1,6 @@
 import { Cable, Plus } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { LinkStatus } from '../../src/http/api/contract/links.ts'
+import type { LinkStatus } from '../../src/contract/links.ts'
 import { api, useApi } from '../lib/api.ts'
 import { count, sum } from '../lib/format.ts'
 import { href } from '../lib/router.ts'

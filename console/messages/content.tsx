@@ -2,7 +2,7 @@
 import { Download } from 'lucide-react'
 import { useMemo, useState } from 'react'
 import type { ReactNode } from 'react'
-import type { Bytes, Decoded } from '../../src/http/api/contract/records.ts'
+import type { Bytes, Decoded } from '../../src/contract/records.ts'
 import { bytesOf, download, hexDump, hexOf, isText } from '../lib/bytes.ts'
 import { bytes } from '../lib/format.ts'
 import { href } from '../lib/router.ts'

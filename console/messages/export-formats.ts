@@ -1,5 +1,5 @@
-import { csvCell } from '../../src/http/api/contract/csv.ts'
-import type { Bytes, Decoded, TopicRecord } from '../../src/http/api/contract/records.ts'
+import { csvCell } from '../../src/contract/csv.ts'
+import type { Bytes, Decoded, TopicRecord } from '../../src/contract/records.ts'
 
 export interface ExportFormat {
   readonly type: string

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from 'react'
 import type { ReactNode } from 'react'
-import type { TopicRecord } from '../../src/http/api/contract/records.ts'
+import type { TopicRecord } from '../../src/contract/records.ts'
 import { api } from '../lib/api.ts'
 import { download } from '../lib/bytes.ts'
 import { bytes, count, plural } from '../lib/format.ts'

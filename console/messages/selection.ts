@@ -1,7 +1,7 @@
 /** Which messages the URL asks for. */
-import type { TopicRecord } from '../../src/http/api/contract/records.ts'
-import type { Input } from '../../src/http/api/contract/routes.ts'
-import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
+import type { TopicRecord } from '../../src/contract/records.ts'
+import type { Input } from '../../src/contract/routes.ts'
+import type { TopicDetail } from '../../src/contract/topics.ts'
 import { numberParam } from '../lib/router.ts'
 
 export type Start = 'latest' | 'earliest' | 'offset' | 'time'

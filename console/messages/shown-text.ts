@@ -1,4 +1,4 @@
-/** The text that is shown for JSON. The broker searches the same text (`src/http/api/kafka/json-escapes.ts`). */
+/** The text that is shown for JSON. The broker searches the same text (`src/display/json-escapes.ts`). */
 
 const escapes = /\\u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|\\u[\da-fA-F]{4}|\\[\\/]/g
 

@@ -1,6 +1,6 @@
 import { useEffect, useEffectEvent, useState } from 'react'
-import type { TopicRecord } from '../../src/http/api/contract/records.ts'
-import type { Output } from '../../src/http/api/contract/routes.ts'
+import type { TopicRecord } from '../../src/contract/records.ts'
+import type { Output } from '../../src/contract/routes.ts'
 import { api, isPassing } from '../lib/api.ts'
 import { truncate } from './selection.ts'
 import type { Selection } from './selection.ts'

@@ -1,4 +1,4 @@
-import type { TopicRecord } from '../../src/http/api/contract/records.ts'
+import type { TopicRecord } from '../../src/contract/records.ts'
 import { api } from '../lib/api.ts'
 
 /** Reads a record again if a list has only its beginning. */

@@ -1,6 +1,6 @@
 /** The work that no client waits for, so that its failure is easy to miss: backups, erasures and maintenance. */
 import type { ReactNode } from 'react'
-import type { BackgroundWork, BackupStatus, ErasureUnderWay } from '../../src/http/api/contract/background.ts'
+import type { BackgroundWork, BackupStatus, ErasureUnderWay } from '../../src/contract/background.ts'
 import { useApi } from '../lib/api.ts'
 import { count, dateTime, duration, plural, sentence } from '../lib/format.ts'
 import { href } from '../lib/router.ts'

@@ -1,6 +1,6 @@
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import type { Overview } from '../../src/http/api/contract/cluster.ts'
+import type { Overview } from '../../src/contract/cluster.ts'
 import { dollars, duration } from '../lib/format.ts'
 import { Select } from '../ui/fields.tsx'
 import { Bar, Card } from '../ui/layout.tsx'

@@ -1,6 +1,6 @@
 import { CircleAlert, CircleCheck, Info, RefreshCw, TriangleAlert } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { Finding } from '../../src/http/api/contract/cluster.ts'
+import type { Finding } from '../../src/contract/cluster.ts'
 import type { useApi } from '../lib/api.ts'
 import { ago, plural, sentence } from '../lib/format.ts'
 import { href } from '../lib/router.ts'

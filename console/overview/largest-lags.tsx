@@ -1,6 +1,6 @@
 /** The groups that are furthest behind. A cluster can be healthy while its consumers fall back. */
 import type { ReactNode } from 'react'
-import type { GroupSummary } from '../../src/http/api/contract/groups.ts'
+import type { GroupSummary } from '../../src/contract/groups.ts'
 import { groupColumns, isInternal, lagScale } from '../groups/groups-view.tsx'
 import { useApi } from '../lib/api.ts'
 import { count, duration } from '../lib/format.ts'

@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react'
-import type { Finding, Overview } from '../../src/http/api/contract/cluster.ts'
+import type { Finding, Overview } from '../../src/contract/cluster.ts'
 import { BrokerTable } from '../cluster/broker-table.tsx'
 import { useApi } from '../lib/api.ts'
 import { ago, bytes, count, duration, plural, sentence, sum } from '../lib/format.ts'

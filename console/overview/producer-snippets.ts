@@ -1,5 +1,5 @@
 /** Programs that send one record, with the address and the security protocol of a listener. */
-import type { Session } from '../../src/http/api/contract/cluster.ts'
+import type { Session } from '../../src/contract/cluster.ts'
 import type { Snippet } from '../ui/code.tsx'
 
 type Listener = Session['listeners'][number]

@@ -1,6 +1,6 @@
 /** The terms of the schema registry as the console shows them. */
 
-export { typeNames } from '../../src/http/api/contract/topic-schemas.ts'
+export { typeNames } from '../../src/contract/topic-schemas.ts'
 
 export const extensions = { AVRO: 'avsc', JSON: 'json', PROTOBUF: 'proto' } as const
 

@@ -1,7 +1,7 @@
 /** What the views of a subject and of a schema share. */
 import { Download } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { SchemaUse, ShownSchema } from '../../src/http/api/contract/schemas.ts'
+import type { SchemaUse, ShownSchema } from '../../src/contract/schemas.ts'
 import { download } from '../lib/bytes.ts'
 import { href } from '../lib/router.ts'
 import { CopyButton } from '../ui/code.tsx'

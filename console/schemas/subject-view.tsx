@@ -1,7 +1,7 @@
 import { Equal, SearchX } from 'lucide-react'
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import type { Output } from '../../src/http/api/contract/routes.ts'
+import type { Output } from '../../src/contract/routes.ts'
 import { hasStatus, useApi } from '../lib/api.ts'
 import { count, plural } from '../lib/format.ts'
 import { href, numberParam, setParams, useRoute } from '../lib/router.ts'

@@ -1,6 +1,6 @@
 import { FileBraces } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { SubjectSummary } from '../../src/http/api/contract/schemas.ts'
+import type { SubjectSummary } from '../../src/contract/schemas.ts'
 import { useApi } from '../lib/api.ts'
 import { count, plural } from '../lib/format.ts'
 import { href } from '../lib/router.ts'

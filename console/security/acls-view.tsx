@@ -1,7 +1,7 @@
 import { Plus, ShieldCheck, ShieldOff, Trash2 } from 'lucide-react'
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import type { AclBinding } from '../../src/http/api/contract/security.ts'
+import type { AclBinding } from '../../src/contract/security.ts'
 import { api, useApi } from '../lib/api.ts'
 import { plural } from '../lib/format.ts'
 import { useRoute } from '../lib/router.ts'

@@ -1,6 +1,6 @@
 import { KeyRound, Plus, Trash2, UserRound } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { Output } from '../../src/http/api/contract/routes.ts'
+import type { Output } from '../../src/contract/routes.ts'
 import { api, useApi } from '../lib/api.ts'
 import { href } from '../lib/router.ts'
 import { useSession } from '../lib/session.ts'

@@ -1,6 +1,6 @@
 /** The columns of a result as the values of a chart. */
-import { isNumberType, valueText } from '../../src/http/api/contract/sql-text.ts'
-import type { SqlResult } from '../../src/http/api/contract/sql.ts'
+import { isNumberType, valueText } from '../../src/contract/sql-text.ts'
+import type { SqlResult } from '../../src/contract/sql.ts'
 import type { Line } from '../ui/chart.tsx'
 
 export type Scale = 'time' | 'number' | 'category'

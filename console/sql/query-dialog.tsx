@@ -1,8 +1,8 @@
 /** The dialog that sets the query of a derived topic. If the broker refuses the query, it offers the ways out. */
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import { ApiError } from '../../src/http/api/contract/api-error.ts'
-import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
+import { ApiError } from '../../src/contract/api-error.ts'
+import type { DerivedTopic } from '../../src/contract/derived.ts'
 import { sentence } from '../lib/format.ts'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { Checkbox, SelectField, TextArea } from '../ui/fields.tsx'

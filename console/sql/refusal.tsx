@@ -1,7 +1,7 @@
 /** Why the broker has refused a query, with a button for each way out. */
 import { Fragment } from 'react'
 import type { ReactNode } from 'react'
-import type { ApiError } from '../../src/http/api/contract/api-error.ts'
+import type { ApiError } from '../../src/contract/api-error.ts'
 import { adviceText, warningText } from '../lib/wording.ts'
 import { SourceLink } from '../ui/source-link.tsx'
 import { Notice } from '../ui/states.tsx'

@@ -1,6 +1,6 @@
 import { Fragment } from 'react'
 import type { ReactNode } from 'react'
-import type { Table } from '../../src/http/api/contract/tables.ts'
+import type { Table } from '../../src/contract/tables.ts'
 import { count } from '../lib/format.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'

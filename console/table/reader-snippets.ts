@@ -1,6 +1,6 @@
 /** Programs that read a table. */
-import { duckdbSecret, duckdbSelect, polarsScan, sparkRead, sparkStream } from '../../src/http/api/contract/table-places.ts'
-import type { TablePlace } from '../../src/http/api/contract/table-places.ts'
+import { duckdbSecret, duckdbSelect, polarsScan, sparkRead, sparkStream } from '../../src/contract/table-places.ts'
+import type { TablePlace } from '../../src/contract/table-places.ts'
 import type { Snippet } from '../ui/code.tsx'
 
 const gcsSecret = "CREATE SECRET (TYPE gcs, KEY_ID 'your HMAC key', SECRET 'its secret');"

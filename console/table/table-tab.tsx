@@ -1,8 +1,8 @@
 /** The Delta table of a topic. */
 import { Table2 } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { Table } from '../../src/http/api/contract/tables.ts'
-import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
+import type { Table } from '../../src/contract/tables.ts'
+import type { TopicDetail } from '../../src/contract/topics.ts'
 import { useApi } from '../lib/api.ts'
 import { ago, bytes, count, duration, plural, sentence } from '../lib/format.ts'
 import { CopyButton, Snippets } from '../ui/code.tsx'

@@ -1,5 +1,5 @@
 /** Parses the types of columns as the API spells them, such as `array<struct<id:long,price:decimal(9,2)>>`. */
-import type { Table } from '../../src/http/api/contract/tables.ts'
+import type { Table } from '../../src/contract/tables.ts'
 
 export interface Type {
   /** With `struct` in place of its fields. */

@@ -1,7 +1,7 @@
 /** The way from bytes to columns: what the format `auto` would make of a topic, and how far its older rows have come. */
 import { Sparkles } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { Table } from '../../src/http/api/contract/tables.ts'
+import type { Table } from '../../src/contract/tables.ts'
 import { api, useApi, useChange } from '../lib/api.ts'
 import { bytes, count, plural, sentence } from '../lib/format.ts'
 import { useSession } from '../lib/session.ts'

@@ -1,7 +1,7 @@
 /** From a version of the table to the offsets of the topic, and back. */
 import { useEffect, useRef } from 'react'
 import type { ReactNode, SubmitEvent } from 'react'
-import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
+import type { TopicDetail } from '../../src/contract/topics.ts'
 import { useApi } from '../lib/api.ts'
 import { count, dateTime } from '../lib/format.ts'
 import { href, numberParam, setParams, useRoute } from '../lib/router.ts'

@@ -1,6 +1,6 @@
 import { Pencil, Undo2 } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { ConfigEntry } from '../../src/http/api/contract/topics.ts'
+import type { ConfigEntry } from '../../src/contract/topics.ts'
 import { ConfigValue, Documented } from '../cluster/brokers-view.tsx'
 import { api, useApi } from '../lib/api.ts'
 import { bytes, duration } from '../lib/format.ts'

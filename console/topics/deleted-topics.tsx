@@ -2,7 +2,7 @@
 import { Trash2, Undo2 } from 'lucide-react'
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import type { DeletedTopic } from '../../src/http/api/contract/topics.ts'
+import type { DeletedTopic } from '../../src/contract/topics.ts'
 import { api, useApi } from '../lib/api.ts'
 import { ago, count, dateTime } from '../lib/format.ts'
 import { DataTable } from '../ui/data-table.tsx'

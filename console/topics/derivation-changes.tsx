@@ -1,8 +1,8 @@
 /** The buttons that run a derived topic. */
 import { Pause, Pencil, Play, SkipForward, Wand } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
-import { recordText } from '../../src/http/api/contract/failed-record.ts'
+import type { DerivedTopic } from '../../src/contract/derived.ts'
+import { recordText } from '../../src/contract/failed-record.ts'
 import { api, useApi } from '../lib/api.ts'
 import { useSession } from '../lib/session.ts'
 import { QueryDialog } from '../sql/query-dialog.tsx'

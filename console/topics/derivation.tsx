@@ -1,7 +1,7 @@
 /** The sources, the lag and the query of a derived topic, above its tabs. */
 import { Fragment } from 'react'
 import type { ReactNode } from 'react'
-import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
+import type { DerivedTopic } from '../../src/contract/derived.ts'
 import { count, plural } from '../lib/format.ts'
 import { href } from '../lib/router.ts'
 import { warningText } from '../lib/wording.ts'

@@ -1,8 +1,8 @@
 /** The source records that a derived topic has skipped. */
 import { CircleCheck } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { DerivedFailure } from '../../src/http/api/contract/derived.ts'
-import { causeText, recordText } from '../../src/http/api/contract/failed-record.ts'
+import type { DerivedFailure } from '../../src/contract/derived.ts'
+import { causeText, recordText } from '../../src/contract/failed-record.ts'
 import { useApi } from '../lib/api.ts'
 import { sentence } from '../lib/format.ts'
 import { href } from '../lib/router.ts'

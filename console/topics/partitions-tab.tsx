@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react'
-import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
+import type { TopicDetail } from '../../src/contract/topics.ts'
 import { count } from '../lib/format.ts'
 import { href } from '../lib/router.ts'
 import { DataTable } from '../ui/data-table.tsx'

@@ -1,6 +1,6 @@
 /** Changes of a topic that need a confirmation. */
 import type { ReactNode } from 'react'
-import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
+import type { TopicDetail } from '../../src/contract/topics.ts'
 import { api, useApi } from '../lib/api.ts'
 import { plural } from '../lib/format.ts'
 import { navigate } from '../lib/router.ts'

@@ -1,6 +1,6 @@
 import { Eraser, SearchX, Send, Split, SquareTerminal, Trash2 } from 'lucide-react'
 import type { ReactNode } from 'react'
-import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
+import type { TopicDetail } from '../../src/contract/topics.ts'
 import { GroupList } from '../groups/groups-view.tsx'
 import { hasStatus, useApi } from '../lib/api.ts'
 import { plural } from '../lib/format.ts'

@@ -2,7 +2,7 @@
 import { useQuery } from '@tanstack/react-query'
 import type { UseQueryResult } from '@tanstack/react-query'
 import { useRef } from 'react'
-import type { TopicFigures } from '../../src/http/api/contract/topics.ts'
+import type { TopicFigures } from '../../src/contract/topics.ts'
 import { api } from '../lib/api.ts'
 
 export interface Figures extends TopicFigures {

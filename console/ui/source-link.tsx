@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react'
-import { recordText } from '../../src/http/api/contract/failed-record.ts'
-import type { SourceRecord } from '../../src/http/api/contract/failed-record.ts'
+import { recordText } from '../../src/contract/failed-record.ts'
+import type { SourceRecord } from '../../src/contract/failed-record.ts'
 import { href } from '../lib/router.ts'
 
 export function SourceLink({ record }: { record: SourceRecord }): ReactNode {

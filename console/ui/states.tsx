@@ -3,7 +3,7 @@ import type { UseQueryResult } from '@tanstack/react-query'
 import { CircleAlert, Info, TriangleAlert } from 'lucide-react'
 import type { LucideIcon } from 'lucide-react'
 import type { ReactNode } from 'react'
-import { ApiError } from '../../src/http/api/contract/api-error.ts'
+import { ApiError } from '../../src/contract/api-error.ts'
 import { hasStatus, isPassing } from '../lib/api.ts'
 import { adviceText, warningText } from '../lib/wording.ts'
 

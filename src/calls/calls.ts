@@ -4,7 +4,7 @@ import { KafkaError, errorMessage, errorName, isRetriable } from '../../protocol
 import type { KafkaErrorName } from '../../protocol/errors.ts'
 import type { Api } from '../../protocol/schema/api.ts'
 import type { Clock } from '../../storage/env.ts'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import { compileFirstError } from '../server/response-errors.ts'
 
 /**

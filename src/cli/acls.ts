@@ -1,6 +1,6 @@
 /** `bayou acls`: list, create and delete. */
 import type { Command } from 'commander'
-import type { AclBinding } from '../http/api/contract/security.ts'
+import type { AclBinding } from '../contract/security.ts'
 import { clusterName, isUser, operations, wildcard } from '../security/acls.ts'
 import type { Operation, ResourceType } from '../security/acls.ts'
 import { repeated } from './arguments.ts'

@@ -1,6 +1,6 @@
 /** `bayou cluster`: the brokers with their health and their settings, and the last step of an upgrade. */
 import type { Command } from 'commander'
-import type { BrokerStatus } from '../http/api/contract/cluster.ts'
+import type { BrokerStatus } from '../contract/cluster.ts'
 import { formatAddress } from '../config/setting.ts'
 import { wholeNumber } from './arguments.ts'
 import type { Cli } from './host.ts'

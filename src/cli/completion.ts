@@ -1,7 +1,7 @@
 /** `bayou completion`: a short script for each shell, which asks this command for the candidates. They include topics and groups. */
 import { Argument, Option } from 'commander'
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import { mechanisms } from '../client/sasl.ts'
 import { withChoices } from './arguments.ts'
 import { targetOf } from './client/target.ts'

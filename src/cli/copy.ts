@@ -1,9 +1,9 @@
 /** `bayou copy`: sends the records of one topic to another. It reads the next records while the target acknowledges the last ones. */
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import type { OutgoingRecord } from '../http/api/kafka/produce.ts'
-import { weightOf } from '../http/api/kafka/record-json.ts'
-import type { RecordOf } from '../http/api/kafka/record-json.ts'
+import { weightOf } from '../display/record-json.ts'
+import type { RecordOf } from '../display/record-json.ts'
 import { namedValues } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'

@@ -6,7 +6,7 @@ import { keyOfCount, sampleOf, usageBetween } from '../cost/metrics-usage.ts'
 import type { TimedSample } from '../cost/metrics-usage.ts'
 import { storePrices } from '../cost/prices.ts'
 import type { BrokerShare, Setup } from '../cost/setup.ts'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import { realEnv } from '../runtime/real-env.ts'
 import type { Client } from './client/client.ts'
 

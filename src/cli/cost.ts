@@ -2,7 +2,7 @@
  * `bayou cost`: estimates a cluster's monthly cost for requests and storage, from its brokers or its store; or sizes a cluster for a load.
  */
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { openExistingStore } from '../../storage/objects/open-store.ts'
 import { LaneStoreError } from '../../storage/recovery/lane-store-label.ts'

@@ -1,8 +1,8 @@
 /** `bayou derive`: topics that get the rows of a query over other topics. */
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
-import type { DerivedFailure, DerivedTopic, DerivedTrial } from '../http/api/contract/derived.ts'
+import { ApiError } from '../contract/api-error.ts'
+import type { DerivedFailure, DerivedTopic, DerivedTrial } from '../contract/derived.ts'
 import { acceptSqlComments, namedValues, wholeNumber, withChoices } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'

@@ -1,6 +1,6 @@
 /** `bayou doctor`: prints the findings of a cluster, or of a store alone. It fails if one is an error. */
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { checkReachable } from '../doctor/addresses.ts'
 import { ordered, sentence } from '../doctor/finding.ts'

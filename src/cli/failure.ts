@@ -1,5 +1,5 @@
 /** How a command fails: with one line that says what is wrong, and often one that says what to do. */
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import { printable } from '../config/printable.ts'
 import { exitCodes } from './exit-codes.ts'
 

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { parseMessage } from '../../storage/json/message-json.ts'
 import { braceOpen, skipStrictValue } from '../../storage/values/json/json-syntax.ts'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import type { Client } from './client/client.ts'
 
 export class JsonCheck {

@@ -4,7 +4,7 @@
  */
 import type { TextDecoder } from 'node:util'
 import { markedEncoding } from '../config/text-file.ts'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 
 export const LINE_BYTES_MAX = 64 * 1024 * 1024
 

@@ -1,9 +1,9 @@
 /** `bayou link`: mirrors topics of another cluster, and promotes them. */
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
-import type { LinkStatus } from '../http/api/contract/links.ts'
-import type { Input, Output } from '../http/api/contract/routes.ts'
-import { promotionWarnings, readinessText } from '../http/api/contract/link-texts.ts'
+import type { LinkStatus } from '../contract/links.ts'
+import type { Input, Output } from '../contract/routes.ts'
+import { promotionWarnings, readinessText } from '../contract/link-texts.ts'
 import { printAcls } from './acls.ts'
 import { repeatable, wholeNumber } from './arguments.ts'
 import { exitCodes } from './exit-codes.ts'

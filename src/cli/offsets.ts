@@ -1,7 +1,7 @@
 /** `bayou offsets`: asks a running broker where the partitions of a topic end at a version of its table. */
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import type { VersionOffsets } from '../http/http-source.ts'
 import { addAlias } from './arguments.ts'
 import type { Cli } from './host.ts'

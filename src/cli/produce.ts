@@ -1,8 +1,8 @@
 /** `bayou produce`: sends the records of files, or of the standard input as they come. One request is in flight; what arrives meanwhile forms the next. */
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
-import { topicSchemasOf } from '../http/api/contract/topic-schemas.ts'
+import { ApiError } from '../contract/api-error.ts'
+import { topicSchemasOf } from '../contract/topic-schemas.ts'
 import type { OutgoingRecord } from '../http/api/kafka/produce.ts'
 import { pairs, repeated, wholeNumber, withChoices } from './arguments.ts'
 import type { Pair } from './arguments.ts'

@@ -1,7 +1,7 @@
 /** The commands of `bayou`. Only the file of the one that runs is loaded. */
 import { Command, CommanderError } from 'commander'
 import { packageVersion } from '../config/package-version.ts'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import { withOwnImportsResolved } from '../runtime/own-imports.ts'
 import { refuseRepeats } from './arguments.ts'
 import { exitCodes } from './exit-codes.ts'

@@ -2,10 +2,10 @@
 import { isUtf8 } from 'node:buffer'
 import { z } from 'zod'
 import { jsonOrUndefined } from '../../storage/json/json-or-undefined.ts'
-import { ApiError } from '../http/api/contract/api-error.ts'
-import { newRecord } from '../http/api/contract/records.ts'
+import { ApiError } from '../contract/api-error.ts'
+import { newRecord } from '../contract/records.ts'
 import type { OutgoingRecord } from '../http/api/kafka/produce.ts'
-import { bytesOf } from '../http/api/kafka/record-json.ts'
+import { bytesOf } from '../display/record-json.ts'
 
 /** A record in the input of `bayou produce`. */
 export interface Entry {

@@ -1,9 +1,9 @@
 /** The input of `bayou produce` for a topic that has schemas: it is encoded with them, or else gets a warning. */
 import { isUtf8 } from 'node:buffer'
-import { ApiError } from '../http/api/contract/api-error.ts'
-import type { Api } from '../http/api/contract/routes.ts'
-import { isUnencoded } from '../http/api/contract/topic-schemas.ts'
-import type { TopicSchema, TopicSchemas } from '../http/api/contract/topic-schemas.ts'
+import { ApiError } from '../contract/api-error.ts'
+import type { Api } from '../contract/routes.ts'
+import { isUnencoded } from '../contract/topic-schemas.ts'
+import type { TopicSchema, TopicSchemas } from '../contract/topic-schemas.ts'
 import { withOwnImportsResolved } from '../runtime/own-imports.ts'
 import type { Entry } from './record-lines.ts'
 
@@ -57,7 +57,7 @@ export async function encodersOf(api: Api, topic: string, schemas: TopicSchemas,
       `no schema was found for the topic ${topic}`,
       `Register one under the subject ${topic}-value.`,
     )
-  const { encoderOf } = await withOwnImportsResolved(() => import('../http/api/display/encode-values.ts'))
+  const { encoderOf } = await withOwnImportsResolved(() => import('../display/encode-values.ts'))
   const ofSide = async (side: Side, named?: string): Promise<Encoders[Side]> => {
     if (schemas[side] === null) return ({ [side]: content }) => (typeof content === 'string' ? Buffer.from(content) : content)
     const { title, encoding } = schemas[side]

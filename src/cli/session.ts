@@ -1,7 +1,7 @@
 /** What all commands that talk to a broker share: their options, a client, a terminal, and the handling of failures. */
 import type { Command } from 'commander'
 import { mechanisms } from '../client/sasl.ts'
-import { ApiError } from '../http/api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import { withOwnImportsResolved } from '../runtime/own-imports.ts'
 import { addAlias } from './arguments.ts'
 import type { Client } from './client/client.ts'

@@ -1,5 +1,5 @@
 /** `bayou table --credentials`: temporary credentials for a table, as variables for a POSIX shell. */
-import type { TableCredentials } from '../http/api/contract/tables.ts'
+import type { TableCredentials } from '../contract/tables.ts'
 import type { Session } from './session.ts'
 
 export async function printCredentials({ api, terminal, show }: Session, topic: string, current: boolean): Promise<void> {

@@ -1,9 +1,9 @@
 /** `bayou table`: the Delta table of a topic, its commits and its files. */
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
-import type { Table } from '../http/api/contract/tables.ts'
-import { duckdbSecret, duckdbSelect, polarsScan, sparkRead, sparkStream } from '../http/api/contract/table-places.ts'
+import { ApiError } from '../contract/api-error.ts'
+import type { Table } from '../contract/tables.ts'
+import { duckdbSecret, duckdbSelect, polarsScan, sparkRead, sparkStream } from '../contract/table-places.ts'
 import { wholeNumber } from './arguments.ts'
 import { subcommandsOf } from './help.ts'
 import type { Cli } from './host.ts'

@@ -1,7 +1,7 @@
 /** `bayou topics`: list, create, describe, alter, trim, delete and undelete. */
 import type { Command } from 'commander'
-import { ApiError } from '../http/api/contract/api-error.ts'
-import type { Output } from '../http/api/contract/routes.ts'
+import { ApiError } from '../contract/api-error.ts'
+import type { Output } from '../contract/routes.ts'
 import { FULL_STORE_ADVICE, FULL_STORE_CURE } from '../metadata/change.ts'
 import { namedValues, repeated, wholeNumber } from './arguments.ts'
 import type { Pair } from './arguments.ts'

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import { durationOf, durationText } from '../config/durations.ts'
-import type { ViewStatus } from '../http/api/contract/views.ts'
+import type { ViewStatus } from '../contract/views.ts'
 import { acceptSqlComments } from './arguments.ts'
 import { usageError } from './failure.ts'
 import { subcommandsOf } from './help.ts'

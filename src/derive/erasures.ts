@@ -21,10 +21,11 @@ import { storedTopic } from '../../storage/journal/soft-deleted-topics.ts'
 import { obstacleTo } from '../../storage/journal/obstacles.ts'
 import { countOf, runsOf, union } from '../../storage/parquet/positions.ts'
 import type { TopicId } from '../../storage/types.ts'
-import type { BrokerParts } from '../http/api/broker/parts.ts'
-import { connectAs } from '../http/api/derived/progress.ts'
-import { isCompacted } from '../http/api/derived/rules.ts'
-import { gapsIn, laterGaps, namedIn, notesOf, unsearchedBy } from '../http/api/derived/unreached.ts'
+import type { ParquetCodec } from '../../storage/parquet/parquet-codec.ts'
+import type { CallParts } from '../calls/call-context.ts'
+import { connectAs } from './progress.ts'
+import { isCompacted } from './rules.ts'
+import { gapsIn, laterGaps, namedIn, notesOf, unsearchedBy } from './unreached.ts'
 import { anonymous } from '../security/principal.ts'
 import { hasItsKeys } from '../sql/derive/plan.ts'
 import { SqlRunner } from '../sql/runner.ts'
@@ -33,7 +34,9 @@ import { erasedRows } from '../sql/derive/erased-rows.ts'
 import type { ErasedRows, Wanted } from '../sql/derive/erased-rows.ts'
 import { StepWriter } from './step-writer.ts'
 
-type Parts = Pick<BrokerParts, 'broker' | 'dispatcher' | 'tables' | 'parquet'>
+interface Parts extends Pick<CallParts, 'broker' | 'dispatcher' | 'tables'> {
+  readonly parquet: Pick<ParquetCodec, 'findRows' | 'listErased' | 'findHidden'>
+}
 
 const SEARCH_MS = 3_600_000
 const TOMBSTONES = 'that are tombstones or delete events, and hide older rows of their key'

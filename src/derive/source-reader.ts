@@ -6,7 +6,7 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { check, failure } from '../calls/calls.ts'
 import type { KafkaCalls } from '../calls/calls.ts'
 import { batchesOf } from '../calls/fetched-batches.ts'
-import type { Position } from '../http/api/derived/progress.ts'
+import type { Position } from './progress.ts'
 import type { FetchedPart } from '../sql/derive/evaluator.ts'
 import { StopError } from '../../storage/tasks/supervisor.ts'
 

@@ -12,8 +12,8 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { TopicId } from '../../storage/types.ts'
 import { TRANSIENT, TIMEOUT_MS, ask, check } from '../calls/calls.ts'
 import type { Asking } from '../calls/calls.ts'
-import { metadataOf } from '../http/api/derived/progress.ts'
-import type { Position } from '../http/api/derived/progress.ts'
+import { metadataOf } from './progress.ts'
+import type { Position } from './progress.ts'
 import { derivedIdOf } from '../security/derived-clients.ts'
 
 export interface StepWrites {

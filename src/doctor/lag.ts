@@ -1,5 +1,5 @@
 /** Reports the groups that are behind for a known reason, those that have lost records, and those whose restart can skip records. */
-import { deletedUnreadText } from '../http/api/contract/group-texts.ts'
+import { deletedUnreadText } from '../contract/group-texts.ts'
 import { LAG_SERIES_MAX, exportedLags } from '../lag/exported-lags.ts'
 import type { Lag } from '../lag/group-lags.ts'
 import { partialCommits } from '../lag/partial-commits.ts'

@@ -1,5 +1,5 @@
 /** Findings about links to other clusters. */
-import type { LinkStatus } from '../http/api/contract/links.ts'
+import type { LinkStatus } from '../contract/links.ts'
 import { ok, orFine, sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
 

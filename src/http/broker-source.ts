@@ -1,22 +1,17 @@
 /** What the HTTP interface shows of a running broker: readiness, topics and their tables. */
-import type { AttachedTopics } from '../../storage/attached/attached-topics.ts'
 import { isAbsolute } from '../../storage/attached/table-address.ts'
 import type { ClusterMember } from '../../storage/cluster/member.ts'
-import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import type { TableVersions } from '../../storage/delta/version-search.ts'
 import { versionsOfTopic } from '../../storage/delta/version-search.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
-import type { FreshTables } from '../../storage/engine/fresh-tables.ts'
 import { flushLagOf } from '../../storage/shard/flush-lag.ts'
 import type { LedShard } from '../../storage/shard/led-shard.ts'
 import { bundleOf, noLeader } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
-import type { Journal } from '../../storage/journal/journal.ts'
 import { partitionsOf, shardCount, shardIdsOf } from '../../storage/journal/shards.ts'
 import { topicByName } from '../../storage/journal/state.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
-import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { WatchedStore } from '../../storage/objects/watched-store.ts'
 import type { Clock } from '../../storage/env.ts'
 import { hasPartition } from '../../storage/types.ts'
@@ -25,7 +20,8 @@ import { columnFlawsOf } from '../../storage/delta/column-flaws.ts'
 import { noticesOf, noticesOfIncidents } from '../../storage/maintenance/notices.ts'
 import { joinedMisses } from '../../storage/values/missed-fields.ts'
 import type { MissedField } from '../../storage/values/missed-fields.ts'
-import type { FlushTroubles } from './flush-troubles.ts'
+import type { FlushTroubles } from '../metrics/flush-troubles.ts'
+import type { TableAccess } from '../topics/table-access.ts'
 import type { HttpSource, PartitionDetail, TableStatus, TopicDetail, TopicSummary } from './http-source.ts'
 
 /**
@@ -44,15 +40,6 @@ export interface SourceParts {
   readonly unserved: () => readonly string[]
   /** Filled in once the engine has started. */
   readonly started: { readonly engine?: StorageEngine; readonly member?: ClusterMember; readonly tables?: TableAccess }
-}
-
-/** What is needed to read the logs of tables. */
-export interface TableAccess {
-  readonly journal: Journal
-  readonly store: ObjectStore
-  readonly checkpoints: CheckpointEngine
-  readonly attached: AttachedTopics
-  readonly reader: FreshTables
 }
 
 const OFFSETS_UNREAD = 'the offsets of the attached table could not be read yet'

@@ -1,6 +1,6 @@
 /** Reads and parses the body of a request. */
 import type { IncomingMessage } from 'node:http'
-import { ApiError } from './api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 
 export const bodyBytesMax = 8 * 1024 * 1024
 export const bodyValuesMax = 200_000

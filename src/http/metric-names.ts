@@ -1,6 +1,6 @@
 /** Leaves those series out of Prometheus text whose labels have names that a client may not learn. */
-import { onTopic } from './gate/caller.ts'
-import type { Caller } from './gate/caller.ts'
+import { onTopic } from '../callers/caller.ts'
+import type { Caller } from '../callers/caller.ts'
 
 const labels = /(\w+)="((?:[^"\\]|\\.)*)"/gs
 /** A label that is exactly the id of its group: it was neither cut, escaped nor masked (`metrics/group-lag.ts`). */

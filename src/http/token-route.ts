@@ -1,5 +1,5 @@
 /** The route at which clients of the Iceberg catalog get and renew their tokens (`gate/catalog-tokens.ts`). */
-import { ApiError } from './api/contract/api-error.ts'
+import { ApiError } from '../contract/api-error.ts'
 import type { Authentication } from './gate/authentication.ts'
 import { tokenLifeMs } from './gate/catalog-tokens.ts'
 import { tokenDialect } from './gate/dialects.ts'

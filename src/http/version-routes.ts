@@ -9,7 +9,7 @@ import { DeltaError } from '../../storage/delta/errors.ts'
 import { firstVersion } from '../../storage/delta/version-search.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { FairSlots } from '../quotas/fair-slots.ts'
-import { toMonitor } from './gate/caller.ts'
+import { toMonitor } from '../callers/caller.ts'
 import type { Call, Route, Rule } from './gate/route.ts'
 import type { HttpSource, TopicVersions, VersionOffsets } from './http-source.ts'
 

@@ -1,6 +1,6 @@
 /** The one rule that names why a group is behind in a topic, for the metrics, the API and the doctor. */
 import type { TopicUse } from '../groups/progress.ts'
-import type { LagCause } from '../http/api/contract/groups.ts'
+import type { LagCause } from '../contract/groups.ts'
 import { partitionsText } from './partial-commits.ts'
 import { STALL_MS } from './position.ts'
 import type { Position } from './position.ts'

@@ -2,7 +2,7 @@
  * The recent lag of a group in one topic, and whether it is catching up. The lag rises between commits even while the group gains, so the
  * rate of consumption is measured from commit to commit. Times are Unix milliseconds.
  */
-import type { LagTrend } from '../http/api/contract/groups.ts'
+import type { LagTrend } from '../contract/groups.ts'
 
 export const SAMPLE_EVERY_MS = 15_000
 export const HISTORY_MS = 1_800_000

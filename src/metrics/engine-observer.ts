@@ -3,7 +3,7 @@ import type { EngineObserver } from '../../storage/engine/engine-dependencies.ts
 import type { Env } from '../../storage/env.ts'
 import { isUnread } from '../../storage/values/as-bytes-reasons.ts'
 import type { AsBytesCounts, AsBytesReason } from '../../storage/values/as-bytes-reasons.ts'
-import type { FlushTroubles } from '../http/flush-troubles.ts'
+import type { FlushTroubles } from './flush-troubles.ts'
 import { RateLimiter } from '../logging/logging.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Metrics } from './metrics.ts'

@@ -2,7 +2,7 @@
 import type { FreshTables } from '../../storage/engine/fresh-tables.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { Broker } from '../api/common/services.ts'
-import type { Caller } from '../http/gate/caller.ts'
+import type { Caller } from '../callers/caller.ts'
 import type { Job } from '../sql/job.ts'
 import type { Answer, Query } from '../sql/query.ts'
 

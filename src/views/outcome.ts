@@ -5,7 +5,7 @@ import type { ViewRecord } from '../../storage/journal/views.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { viewLocation, viewMessagesKey } from '../../storage/paths.ts'
 import type { TopicId, Uuid } from '../../storage/types.ts'
-import type { Caller } from '../http/gate/caller.ts'
+import type { Caller } from '../callers/caller.ts'
 import type { ViewParts } from './host.ts'
 import { shownTo } from './rights.ts'
 

@@ -1,7 +1,7 @@
 /** Describes a view to a user. */
 import type { ViewRecord } from '../../storage/journal/views.ts'
-import type { ViewStatus } from '../http/api/contract/views.ts'
-import type { Caller } from '../http/gate/caller.ts'
+import type { ViewStatus } from '../contract/views.ts'
+import type { Caller } from '../callers/caller.ts'
 import { typeText } from '../sql/sql-text.ts'
 import { fieldsOf } from '../sql/tables.ts'
 import type { ViewParts } from './host.ts'

@@ -12,7 +12,7 @@ import { canFollow, followFile } from '../declarations/followed-file.ts'
 import type { Copy, OwnCopy } from '../declarations/own-copy.ts'
 import type { OwnFiles } from '../declarations/own-files.ts'
 import type { Admin } from '../http/api/admin.ts'
-import type { Reconciler } from '../http/api/declarations/reconciler.ts'
+import type { Reconciler } from '../apply/reconciler.ts'
 import { loadInSlices } from '../runtime/load-in-slices.ts'
 import { enforceUsers } from './enforce-files.ts'
 
@@ -87,9 +87,9 @@ class Applying implements Duty {
       const { topics, schemas, derived, views, quotas } = copy.declarations
       if ([topics, schemas, derived, views, quotas].every(entries => entries.length === 0)) return { restMs: Infinity }
       if (this.#work?.term !== term || this.#work.copy !== copy) {
-        await loadInSlices(env.clock, import.meta.url, '../http/api/declarations/reconciler.ts')
-        const loaded = await import('../http/api/declarations/reconciler.ts')
-        this.#work = { term, copy, reconciler: new loaded.Reconciler(copy.declarations, await this.#admin.parts()!), passes: 0 }
+        await loadInSlices(env.clock, import.meta.url, '../http/api/broker/declarations.ts')
+        const loaded = await import('../http/api/broker/declarations.ts')
+        this.#work = { term, copy, reconciler: loaded.reconcilerOf(copy.declarations, await this.#admin.parts()!), passes: 0 }
       }
       const { reconciler } = this.#work
       reconciler.reopenMissing()

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Validator } from '@seriousme/openapi-schema-validator'
-import { routes } from '../../src/http/api/contract/routes.ts'
+import { routes } from '../../src/contract/routes.ts'
 import { startCluster, urlOf } from './support.ts'
 
 interface Operation {

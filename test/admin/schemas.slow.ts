@@ -1,8 +1,8 @@
 /** Subjects and decoded records in the HTTP API and in `bayou consume`, with the built-in registry and with an external one. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { NewRecord } from '../../src/http/api/contract/records.ts'
-import type { Api } from '../../src/http/api/contract/routes.ts'
+import type { NewRecord } from '../../src/contract/records.ts'
+import type { Api } from '../../src/contract/routes.ts'
 import { bayou, fails, output } from '../cli/support.ts'
 import { avro, base64, protobuf, withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { shownText } from '../../console/messages/shown-text.ts'
-import { resolveEscapes } from '../../src/http/api/kafka/json-escapes.ts'
+import { resolveEscapes } from '../../src/display/json-escapes.ts'
 import { SearchOrder } from '../../src/http/api/kafka/search-order.ts'
 import { SearchPace } from '../../src/http/api/kafka/search-pace.ts'
-import { filterOf, matcherOf } from '../../src/http/api/kafka/text-matcher.ts'
+import { filterOf, matcherOf } from '../../src/display/text-matcher.ts'
 import { writtenBy, writtenText } from '../support/json-writers.ts'
 import { fc } from '../support/fast-check.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
-import type { Api } from '../../src/http/api/contract/routes.ts'
+import type { Api } from '../../src/contract/routes.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { bayou, fails, output } from '../cli/support.ts'
 import { patient } from '../sql/support.ts'

@@ -1,7 +1,7 @@
 /** `bayou produce` with schemas, with whole records, and with the JSON of other languages. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bytesOf } from '../../src/http/api/kafka/record-json.ts'
+import { bytesOf } from '../../src/display/record-json.ts'
 import { apiAt, newTopic, startCluster, urlOf } from '../admin/support.ts'
 import { avro, withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monthSeconds } from '../../src/cost/bill.ts'
 import { storePrices } from '../../src/cost/prices.ts'
-import type { Overview } from '../../src/http/api/contract/cluster.ts'
+import type { Overview } from '../../src/contract/cluster.ts'
 import { Bucket, longestChain } from '../budgets/bucket.ts'
 import { commit, createTopics, events, send, upTo } from '../budgets/clients.ts'
 

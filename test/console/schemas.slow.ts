@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { after, before, describe, test } from 'node:test'
-import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { httpClient } from '../../src/contract/http-client.ts'
 import { avro, base64, withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'
 import { removeStore, startTestBroker } from '../support/broker.ts'

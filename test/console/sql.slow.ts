@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { describe, test } from 'node:test'
-import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { httpClient } from '../../src/contract/http-client.ts'
 import { startTestBroker } from '../support/broker.ts'
 import { assertAccessible, button, field, link, needsBrowser, rowsOf, sees, useBrowser } from './browser.ts'
 

@@ -1,7 +1,7 @@
 /** From bytes to columns with one button, in Chromium. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { httpClient } from '../../src/contract/http-client.ts'
 import { avro, base64, withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'
 import { startTestBroker } from '../support/broker.ts'

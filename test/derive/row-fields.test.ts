@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BIGINT, DECIMAL, ENUM, LIST, MAP, SQLNULL, STRUCT, TIMESTAMPTZ } from '@duckdb/node-api'
 import { exceedsLimits } from '../../src/derive/step-processes.ts'
-import { alteredHints } from '../../src/http/api/derived/altered-hints.ts'
+import { alteredHints } from '../../src/derive/admin/altered-hints.ts'
 import { rowFieldsOf } from '../../src/topics/row-fields.ts'
 import { SqlError } from '../../src/sql/errors.ts'
 

@@ -1,7 +1,7 @@
 /** What a definition makes of its topic: types, retention, deletes and fields. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { changeDerivation } from '../../src/http/api/derived/changes.ts'
+import { changeDerivation } from '../../src/derive/changes.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { encodeCommit } from '../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'

@@ -1,7 +1,7 @@
 /** Derived topics as views for other teams: a name stays a name, a mask holds, and a definition says who sees what. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { changeDerivation } from '../../src/http/api/derived/changes.ts'
+import { changeDerivation } from '../../src/derive/changes.ts'
 import { planOf, planText } from '../../src/sql/derive/plan.ts'
 import { jobInProcess } from '../sql/in-process.ts'
 import { compiled, message } from './in-process.ts'

@@ -1,7 +1,7 @@
 /** An erasure finds the rows of a current-state table whose records have left the topic, in each shape of that table, and no others. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import type { ErasurePreview } from '../../src/http/api/contract/erasures.ts'
+import type { ErasurePreview } from '../../src/contract/erasures.ts'
 import { apiAt, newTopic } from '../admin/support.ts'
 import { variablesOf } from '../backup/support.ts'
 import { bayou, fails, output } from '../cli/support.ts'

@@ -1,7 +1,7 @@
 /** The shares of memory and of slots, in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BUDGET_BYTES, Holdings, UNREAD_MS, UNREAD_WHEN_SHORT_MS, WAIT_MS } from '../../src/http/gate/holdings.ts'
+import { BUDGET_BYTES, Holdings, UNREAD_MS, UNREAD_WHEN_SHORT_MS, WAIT_MS } from '../../src/callers/holdings.ts'
 import { FairSlots } from '../../src/quotas/fair-slots.ts'
 import { SimEnv } from '../simulation/sim-env.ts'
 

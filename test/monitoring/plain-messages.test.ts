@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { pino } from 'pino'
-import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { httpClient } from '../../src/contract/http-client.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 

@@ -1,7 +1,7 @@
 /** Tables of ordinary JSON and Protobuf through an upgrade from release 0.10.0, which typed them by other rules, and through a rollback. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { httpClient } from '../../src/contract/http-client.ts'
 import { caughtUp, consumed, create, send, statusWhen } from '../derive/support.ts'
 import { withId } from '../schemas/messages.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'

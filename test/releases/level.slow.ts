@@ -1,7 +1,7 @@
 /** An upgraded cluster keeps the journal level of the previous release until its operator raises it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { httpClient } from '../../src/contract/http-client.ts'
 import { output } from '../cli/support.ts'
 import { freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'

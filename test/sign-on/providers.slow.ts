@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { loadConfig } from '../../src/config/load.ts'
-import type { SignOnInput, SignOnOutput, SignOnStep } from '../../src/http/api/contract/sign-on.ts'
+import type { SignOnInput, SignOnOutput, SignOnStep } from '../../src/contract/sign-on.ts'
 import { signOnRoutes } from '../../src/http/sign-on.ts'
 import { createLogger } from '../../src/logging/logging.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'

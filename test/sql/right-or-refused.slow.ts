@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { test } from 'node:test'
-import type { ApiError } from '../../src/http/api/contract/api-error.ts'
+import type { ApiError } from '../../src/contract/api-error.ts'
 import { apiAt, refused, startCluster, urlOf } from '../admin/support.ts'
 import { avro, base64, withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'

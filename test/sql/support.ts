@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after } from 'node:test'
 import { DuckDBInstance } from '@duckdb/node-api'
-import type { Api } from '../../src/http/api/contract/routes.ts'
+import type { Api } from '../../src/contract/routes.ts'
 
 /** For a loaded machine. */
 export const patient = { '--sql-timeout-ms': '150000', '--sql-queries-max': '2' }

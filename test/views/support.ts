@@ -1,4 +1,4 @@
-import type { Api } from '../../src/http/api/contract/routes.ts'
+import type { Api } from '../../src/contract/routes.ts'
 
 /** Keys are the `id` of each message. */
 export async function send(api: Api, topic: string, messages: readonly Record<string, unknown>[]): Promise<void> {

@@ -1,15 +1,15 @@
 /** The client through which a command calls the cluster's API: over the Kafka protocol if that can serve the route, otherwise over HTTP. */
-import { ApiError } from '../../http/api/contract/api-error.ts'
-import type { Overview } from '../../http/api/contract/cluster.ts'
-import { httpClient } from '../../http/api/contract/http-client.ts'
-import type { Reply } from '../../http/api/contract/http-client.ts'
-import type { Api, Input, Output, RouteKey } from '../../http/api/contract/routes.ts'
+import { ApiError } from '../../contract/api-error.ts'
+import type { Overview } from '../../contract/cluster.ts'
+import { httpClient } from '../../contract/http-client.ts'
+import type { Reply } from '../../contract/http-client.ts'
+import type { Api, Input, Output, RouteKey } from '../../contract/routes.ts'
 import type { FollowEvent } from '../../http/api/kafka/follow.ts'
 import type { OutgoingRecord } from '../../http/api/kafka/produce.ts'
-import { bytesOf, jsonOf, withContent } from '../../http/api/kafka/record-json.ts'
-import type * as DecodeValues from '../../http/api/display/decode-values.ts'
-import type { Decoding } from '../../http/api/display/record-decoder.ts'
-import type { SchemaSources } from '../../http/api/display/schema-finder.ts'
+import { bytesOf, jsonOf, withContent } from '../../display/record-json.ts'
+import type * as DecodeValues from '../../display/decode-values.ts'
+import type { Decoding } from '../../display/record-decoder.ts'
+import type { SchemaSources } from '../../display/schema-finder.ts'
 import { withOwnImportsResolved } from '../../runtime/own-imports.ts'
 import { fetchOf } from './http.ts'
 import { contextOf, inputOf, kafkaApi, operationOf } from './kafka-api.ts'
@@ -58,7 +58,7 @@ export function clientOf(target: Target): Client {
     sources,
     mayKeepBatches: true,
     decode: async (values, options) =>
-      (await (decoder ??= withOwnImportsResolved(() => import('../../http/api/display/decode-values.ts')))).decodeValues(values, options),
+      (await (decoder ??= withOwnImportsResolved(() => import('../../display/decode-values.ts')))).decodeValues(values, options),
   }
   const overKafka = session && kafkaApi(session, decoding)
   const http = target.http && { url: target.http.url, fetch: fetchOf(target.http) }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { z } from 'zod'
 import { jsonOrUndefined } from '../../../storage/json/json-or-undefined.ts'
 import { readTextFile } from '../../config/text-file.ts'
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 import { usageError } from '../failure.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>

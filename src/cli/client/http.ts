@@ -1,7 +1,7 @@
 /** Sends requests to the HTTP port, with the signature of `fetch`. The global `fetch` accepts neither a CA nor a client certificate. */
 import type { IncomingMessage } from 'node:http'
-import { ApiError } from '../../http/api/contract/api-error.ts'
-import type { Reply } from '../../http/api/contract/http-client.ts'
+import { ApiError } from '../../contract/api-error.ts'
+import type { Reply } from '../../contract/http-client.ts'
 import type { HttpTarget } from './target.ts'
 import { ANSWER_MS, QUERY_MS, unreachable } from './unreachable.ts'
 

@@ -1,14 +1,14 @@
 /** Runs the operations of the API in a command, on top of a Kafka connection. Their code is loaded when it is needed. */
 import type { KafkaCalls } from '../../calls/calls.ts'
-import { ApiError } from '../../http/api/contract/api-error.ts'
-import type { Route, Routes } from '../../http/api/contract/route.ts'
-import type { Api, RouteKey } from '../../http/api/contract/routes.ts'
-import { topicRoutes } from '../../http/api/contract/topics.ts'
-import type { Decoding } from '../../http/api/display/record-decoder.ts'
-import type { Context } from '../../http/api/kafka/calls.ts'
-import { checkedInput } from '../../http/api/kafka/input.ts'
+import { ApiError } from '../../contract/api-error.ts'
+import type { Route, Routes } from '../../contract/route.ts'
+import type { Api, RouteKey } from '../../contract/routes.ts'
+import { topicRoutes } from '../../contract/topics.ts'
+import type { Decoding } from '../../display/record-decoder.ts'
+import type { Context } from '../../calls/context.ts'
+import { checkedInput } from '../../calls/input.ts'
 import { topicOperations } from '../../http/api/kafka/topics.ts'
-import { uncounted } from '../../http/gate/holdings.ts'
+import { uncounted } from '../../callers/holdings.ts'
 import { withOwnImportsResolved } from '../../runtime/own-imports.ts'
 import { realEnv } from '../../runtime/real-env.ts'
 
@@ -19,23 +19,23 @@ type Operations = Readonly<Partial<Record<RouteKey, Operation>>>
 const subjects: readonly (readonly [routes: () => Promise<Routes>, operations: () => Promise<Operations>])[] = [
   [async () => topicRoutes, async () => topicOperations],
   [
-    async () => (await import('../../http/api/contract/records.ts')).recordRoutes,
+    async () => (await import('../../contract/records.ts')).recordRoutes,
     async () => (await import('../../http/api/kafka/records.ts')).recordOperations,
   ],
   [
-    async () => (await import('../../http/api/contract/groups.ts')).groupRoutes,
+    async () => (await import('../../contract/groups.ts')).groupRoutes,
     async () => (await import('../../http/api/kafka/groups.ts')).groupOperations,
   ],
   [
-    async () => (await import('../../http/api/contract/transactions.ts')).transactionRoutes,
+    async () => (await import('../../contract/transactions.ts')).transactionRoutes,
     async () => (await import('../../http/api/kafka/transactions.ts')).transactionOperations,
   ],
   [
-    async () => (await import('../../http/api/contract/security.ts')).securityRoutes,
+    async () => (await import('../../contract/security.ts')).securityRoutes,
     async () => (await import('../../http/api/kafka/security.ts')).securityOperations,
   ],
   [
-    async () => (await import('../../http/api/contract/cluster.ts')).clusterRoutes,
+    async () => (await import('../../contract/cluster.ts')).clusterRoutes,
     async () => (await import('../../http/api/kafka/upgrade.ts')).upgradeOperations,
   ],
 ]
@@ -52,7 +52,7 @@ export async function operationOf(key: RouteKey): Promise<Operation | undefined>
 export async function inputOf(key: RouteKey, input: unknown): Promise<never> {
   let route: Route | undefined
   for (const [routes] of subjects) route ??= (await withOwnImportsResolved(routes))[key]
-  route ??= (await withOwnImportsResolved(() => import('../../http/api/contract/routes.ts'))).routes[key]
+  route ??= (await withOwnImportsResolved(() => import('../../contract/routes.ts'))).routes[key]
   return await checkedInput(route, input, realEnv.clock)
 }
 

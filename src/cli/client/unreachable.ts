@@ -1,5 +1,5 @@
 /** Explains why a connection to a broker has failed. */
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 
 export const CONNECT_MS = 10_000
 /** Longer than a broker holds a request. */

@@ -1,7 +1,7 @@
 /** Turns CSV, as spreadsheets, databases, pandas and R save it, into one JSON object for each row. */
 import { backslash, braceClose, braceOpen, comma } from '../../../storage/values/json/json-syntax.ts'
 import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 import type { Entry } from '../record-lines.ts'
 import { counted } from '../terminal/units.ts'
 import { CsvColumn, checkTypes, settleTypes } from './csv-column.ts'

@@ -1,7 +1,7 @@
 /** Splits CSV into rows, and finds what the file does not state: its delimiter, whether it has quotes, and whether spaces follow the delimiters. */
 import { isUtf8 } from 'node:buffer'
 import Papa from 'papaparse'
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 import { LINE_BYTES_MAX } from '../lines.ts'
 import { unescaped, withHiddenEscapes } from './csv-escapes.ts'
 import type { Escapes } from './csv-escapes.ts'

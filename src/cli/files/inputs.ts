@@ -1,7 +1,7 @@
 /** The inputs of `bayou produce`. Tables, and files whose records can be refused, are read through before the first record is sent. */
 import { messageOrUndefined, parseWithNumbers } from '../../../storage/json/message-json.ts'
-import { ApiError } from '../../http/api/contract/api-error.ts'
-import type { TopicDetail } from '../../http/api/contract/topics.ts'
+import { ApiError } from '../../contract/api-error.ts'
+import type { TopicDetail } from '../../contract/topics.ts'
 import { BlankLines } from '../blank-lines.ts'
 import type { Client } from '../client/client.ts'
 import { asUtf8, linesOf } from '../lines.ts'

@@ -1,4 +1,4 @@
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 
 /** The input is damaged, or can be read in two ways. */
 export function invalid(message: string, hint?: string): ApiError {

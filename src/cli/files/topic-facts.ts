@@ -1,8 +1,8 @@
 /** What a topic expects of the records of a file. Nothing is known of a topic that is new, or that the user may only write to. */
 import { messageOrUndefined } from '../../../storage/json/message-json.ts'
 import { parseTime } from '../../../storage/values/json-forms/time-reader.ts'
-import type { Api } from '../../http/api/contract/routes.ts'
-import type { TopicDetail } from '../../http/api/contract/topics.ts'
+import type { Api } from '../../contract/routes.ts'
+import type { TopicDetail } from '../../contract/topics.ts'
 import { usageError } from '../failure.ts'
 import type { ColumnType } from './csv-readings.ts'
 

@@ -2,8 +2,8 @@
  * Keeps the progress of a command in the offsets of a consumer group. The command does not join the group, so the broker refuses its commits
  * while the group has members. Commits run beside the reading, one at a time, on a connection of their own.
  */
-import { ApiError } from '../../http/api/contract/api-error.ts'
-import type { Input, Output } from '../../http/api/contract/routes.ts'
+import { ApiError } from '../../contract/api-error.ts'
+import type { Input, Output } from '../../contract/routes.ts'
 import { offsetsIn } from '../../http/api/kafka/positions.ts'
 import type { Position } from '../arguments.ts'
 import type { Client } from '../client/client.ts'

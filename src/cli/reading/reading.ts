@@ -1,6 +1,6 @@
 /** What `consume` and `copy` share: the options that select records, and the stream of those records. */
 import type { Command } from 'commander'
-import type { ApiError } from '../../http/api/contract/api-error.ts'
+import type { ApiError } from '../../contract/api-error.ts'
 import type { FollowEvent } from '../../http/api/kafka/follow.ts'
 import { position, wholeNumber } from '../arguments.ts'
 import type { Position } from '../arguments.ts'

@@ -1,6 +1,6 @@
 /** Lets a long-running command go on after a broker has restarted. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 import type { Terminal } from '../terminal/terminal.ts'
 
 const RESUME_MS = 60_000

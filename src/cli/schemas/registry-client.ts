@@ -1,6 +1,6 @@
 /** Calls the schema registry of a broker. */
 import { jsonOrUndefined } from '../../../storage/json/json-or-undefined.ts'
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 import type { Client } from '../client/client.ts'
 
 export interface Version {

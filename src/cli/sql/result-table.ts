@@ -1,6 +1,6 @@
 /** The result of a query as a table that fits the terminal. */
-import { isNumberType, valueText } from '../../http/api/contract/sql-text.ts'
-import type { SqlResult } from '../../http/api/contract/sql.ts'
+import { isNumberType, valueText } from '../../contract/sql-text.ts'
+import type { SqlResult } from '../../contract/sql.ts'
 import { withoutControls } from '../../config/printable.ts'
 import type { Terminal } from '../terminal/terminal.ts'
 import { isPlain, truncated, widthOf } from '../terminal/text-width.ts'

@@ -1,6 +1,6 @@
 /** The credentials of a table as Iceberg's clients ask for them and read them. */
 import type { IncomingHttpHeaders } from 'node:http'
-import type { TableCredentials } from '../api/contract/tables.ts'
+import type { TableCredentials } from '../../contract/tables.ts'
 
 export interface StorageCredential {
   readonly prefix: string

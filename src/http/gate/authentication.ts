@@ -5,34 +5,16 @@
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Clock } from '../../../storage/env.ts'
+import type { Identity, JournalReader } from '../../callers/caller.ts'
 import type { Config } from '../../config/settings.ts'
 import { RateLimiter } from '../../logging/logging.ts'
 import type { Logger } from '../../logging/logging.ts'
 import type { TokenVerifier } from '../../security/oauth-tokens.ts'
 import { anonymous } from '../../security/principal.ts'
-import type { Principal } from '../../security/principal.ts'
 import { PlainExchange } from '../../security/sasl-exchanges.ts'
 import type { Credentials } from '../../security/sasl-exchanges.ts'
 import { scramMechanisms } from '../../security/scram.ts'
 import { issueToken, userOfToken } from './catalog-tokens.ts'
-
-/** A client that has authenticated as far as it has to. */
-export interface Identity {
-  readonly principal: Principal
-  /** Set if the client may see the metrics and `/v1/topics` without an ACL. */
-  readonly isMonitor?: true
-  /** Set if the client has a token that the Kafka port accepts. */
-  readonly isOAuth?: true
-  /** Whether the user was deleted or has another password, or the token has expired. The gate then closes its open requests. */
-  isRevoked(): boolean
-  /** Issues a token for the Iceberg catalog (see `issueToken`). Only users with a password have this function. */
-  readonly newToken?: () => string | null
-}
-
-export interface JournalReader {
-  /** Polls the journal before a refusal, and resolves to whether it had new entries. Returns null if the budget for such polls is spent. */
-  readBeforeRefusal(budget: string): Promise<boolean> | null
-}
 
 /** What an authentication needs of the broker. */
 export interface Accounts {

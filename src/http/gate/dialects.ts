@@ -1,5 +1,5 @@
 /** What differs between the services of the HTTP port: their paths, media types and errors. */
-import type { Problem } from '../api/contract/route.ts'
+import type { Problem } from '../../contract/route.ts'
 import { bodyBytesMax, parseBody } from '../json-body.ts'
 
 export interface Dialect {

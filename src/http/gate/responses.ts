@@ -6,8 +6,8 @@ import { once } from 'node:events'
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { Clock } from '../../../storage/env.ts'
 import { EncodedObject, PIECE_SIZE, jsonPieces, sizeOf } from '../json-pieces.ts'
-import { UNREAD_MS } from './holdings.ts'
-import type { Hold } from './holdings.ts'
+import { UNREAD_MS } from '../../callers/holdings.ts'
+import type { Hold } from '../../callers/holdings.ts'
 import type { Reply, StreamEvent } from './route.ts'
 
 /** A comment at this interval keeps proxies from closing an idle stream. */

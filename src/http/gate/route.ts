@@ -5,11 +5,11 @@
  */
 import type { IncomingHttpHeaders } from 'node:http'
 import type { FairSlots } from '../../quotas/fair-slots.ts'
-import type { ApiError } from '../api/contract/api-error.ts'
-import type { Caller, Need } from './caller.ts'
+import type { ApiError } from '../../contract/api-error.ts'
+import type { Caller, Need } from '../../callers/caller.ts'
 import type { Dialect } from './dialects.ts'
-import type { Hold } from './holdings.ts'
-import type { Exposes } from './permission.ts'
+import type { Hold } from '../../callers/holdings.ts'
+import type { Exposes } from '../../callers/permission.ts'
 
 export interface Rule<Input = unknown> {
   /**

@@ -19,7 +19,7 @@ import type { LinkedRegistries, RegistrySettings } from '../../link/schemas/link
 import { SourceError } from '../../link/source/source-error.ts'
 import type { Logger } from '../../logging/logging.ts'
 import type { Metrics } from '../../metrics/metrics.ts'
-import { ApiError } from '../api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 import type { Routes } from '../gate/route.ts'
 import type { ExternalLookup } from './external-lookup.ts'
 import type { RegistryCopy } from './registry-copy.ts'

@@ -1,7 +1,7 @@
 /** Reads the ACLs of a source that the clients of a link's topics need. */
 import { KafkaError } from '../../../protocol/errors.ts'
 import { DescribeAcls } from '../../../protocol/messages/29-describe-acls.ts'
-import type { AclBinding } from '../../http/api/contract/security.ts'
+import type { AclBinding } from '../../contract/security.ts'
 import { nameOf, operations, patternTypes, permissions, resourceTypes, wildcard } from '../../security/acls.ts'
 import { topicsOfLink } from '../mirror-changes.ts'
 import { matcherOf } from '../patterns.ts'

@@ -1,6 +1,6 @@
 /** Keeps clients from sending the broker's files to an address of their choice, unless the operator has named a folder for that. */
 import type { Config } from '../../config/settings.ts'
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 
 /** Throws ApiError if a request names a properties file, or a new address for one, and `link.config.dir` is not set. */
 export function requireConfigDir(config: Config, file: string | undefined): void {

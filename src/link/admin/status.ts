@@ -1,7 +1,7 @@
 /** The state of a link, from the journal and the reports of all brokers. */
 import type { LinkRecord, Mirror } from '../../../storage/journal/links.ts'
 import type { TopicId } from '../../../storage/types.ts'
-import type { LinkStatus } from '../../http/api/contract/links.ts'
+import type { LinkStatus } from '../../contract/links.ts'
 import { doubtOf, haltOf } from '../halted-mirrors.ts'
 import { topicsOfLink } from '../mirror-changes.ts'
 import type { LinkReport, PartitionReport } from '../reports.ts'

@@ -1,6 +1,6 @@
 /** Decides which registry a link copies, and whether it can. */
 import type { JournalState } from '../../../storage/journal/state.ts'
-import { ApiError } from '../../http/api/contract/api-error.ts'
+import { ApiError } from '../../contract/api-error.ts'
 import { requireConfigDir } from '../admin/config-dir.ts'
 import type { AdminContext } from '../admin/context.ts'
 import { fromProperties } from '../source/properties-file.ts'

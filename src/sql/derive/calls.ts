@@ -2,7 +2,7 @@
 import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
-import type { Suggestion } from '../../http/api/contract/route.ts'
+import type { Suggestion } from '../../contract/route.ts'
 import type { FailureKind } from './origin.ts'
 import type { Compiled, Outline, Plan, SourceShape, Surveyed } from './plan.ts'
 

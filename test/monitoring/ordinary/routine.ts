@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { gzipSync } from 'node:zlib'
 import type { Finding } from '../../../src/doctor/finding.ts'
-import type { TableCommit } from '../../../src/http/api/contract/tables.ts'
+import type { TableCommit } from '../../../src/contract/tables.ts'
 import { seededRandom } from '../../simulation/sim-env.ts'
 import type { Flags, World } from '../../together/world.ts'
 import type { Site } from '../faults/site.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { brokerSource } from '../../../src/http/broker-source.ts'
 import type { SourceParts } from '../../../src/http/broker-source.ts'
-import { FlushTroubles } from '../../../src/http/flush-troubles.ts'
+import { FlushTroubles } from '../../../src/metrics/flush-troubles.ts'
 import { bundleOf } from '../../../storage/journal/cluster-state.ts'
 import { dataFilesIn } from '../../support/table-rows.ts'
 import { LOCATION, simulated } from './split-scene.ts'

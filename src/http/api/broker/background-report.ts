@@ -4,8 +4,8 @@ import type { MaintenanceBacklog } from '../../../../storage/maintenance/schedul
 import { fullAddress } from '../../../../storage/objects/open-store.ts'
 import { withoutPasswords } from '../../../config/printable.ts'
 import { checkDuties } from '../../../doctor/duties.ts'
-import type { BackupStatus, ErasureUnderWay } from '../contract/background.ts'
-import type { Finding } from '../contract/cluster.ts'
+import type { BackupStatus, ErasureUnderWay } from '../../../contract/background.ts'
+import type { Finding } from '../../../contract/cluster.ts'
 import { erasuresUnderWay } from './erasure-progress.ts'
 import type { AdminParts } from './parts.ts'
 

@@ -2,9 +2,9 @@
  * Reports the background work of the whole cluster. A caller that may monitor gets the figures. To see topic names, erasures, duties or
  * error texts, it needs the same rights as for the routes that list them.
  */
-import { onCluster, onTopic, toMonitor } from '../../gate/caller.ts'
-import type { BackgroundWork } from '../contract/background.ts'
-import { erasureResource } from '../contract/erasures.ts'
+import { onCluster, onTopic, toMonitor } from '../../../callers/caller.ts'
+import type { BackgroundWork } from '../../../contract/background.ts'
+import { erasureResource } from '../../../contract/erasures.ts'
 import { unknownBackup } from './background-report.ts'
 import type { BrokerContext } from './context.ts'
 import { erasuresUnderWay } from './erasure-progress.ts'

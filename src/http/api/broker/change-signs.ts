@@ -6,7 +6,7 @@ import { lookUp } from '../../../../storage/schemas/schema-lookup.ts'
 import type { SchemaLookup } from '../../../../storage/schemas/schema-lookup.ts'
 import { idEnd, refAt } from '../../../../storage/values/schema/schema-ids.ts'
 import type { ChangeSigns } from '../../../doctor/debezium.ts'
-import type { Message } from './message-sample.ts'
+import type { Message } from '../../../calls/message-sample.ts'
 
 type Members = Readonly<Record<string, unknown>>
 

@@ -1,7 +1,7 @@
 /** The totals of this broker since its start, from its metrics. */
 import type { Registry } from 'prom-client'
 import { endedCountOf } from '../../../metrics/tallied-counter.ts'
-import type { Counters, Histogram } from '../contract/cluster.ts'
+import type { Counters, Histogram } from '../../../contract/cluster.ts'
 
 export interface Series {
   readonly value: number

@@ -6,15 +6,15 @@ import type { Finding } from '../../../doctor/finding.ts'
 import { checkLinks } from '../../../doctor/links.ts'
 import { checkLevel, checkSettings } from '../../../doctor/settings.ts'
 import { checkTableCredentials } from '../../../doctor/table-credentials.ts'
-import { onTopic } from '../../gate/caller.ts'
+import { onTopic } from '../../../callers/caller.ts'
 import type { BrokerContext } from './context.ts'
 import { formatFindings } from './format-advice.ts'
 import { linkStatuses } from './links.ts'
 import { transactionFindings } from './long-transactions.ts'
 import { isServing, troublesOf } from './overview.ts'
 import { askAll } from './reports.ts'
-import { ownerFindings } from '../derived/owners.ts'
-import { problemsOf, visibleDerived } from '../derived/status.ts'
+import { ownerFindings } from '../../../doctor/derived-owners.ts'
+import { problemsOf, visibleDerived } from '../../../derive/admin/status.ts'
 
 export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   const { parts } = context

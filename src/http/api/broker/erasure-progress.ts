@@ -2,7 +2,7 @@
 import type { RunningErasure } from '../../../../storage/journal/erasures.ts'
 import { storedTopic } from '../../../../storage/journal/soft-deleted-topics.ts'
 import type { JournalState } from '../../../../storage/journal/state.ts'
-import type { ErasureUnderWay } from '../contract/background.ts'
+import type { ErasureUnderWay } from '../../../contract/background.ts'
 
 /**
  * An erasure's step `lanes`, which waits until its records have left the write-ahead logs, usually takes a minute or two. After this time

@@ -7,8 +7,8 @@ import { attachedFields } from '../../../sql/attached-fields.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { storedFieldsOf } from '../../../sql/tables.ts'
 import { attachConfigOf } from '../../../topics/attachments.ts'
-import { onCluster, onTopic } from '../../gate/caller.ts'
-import type { Caller } from '../../gate/caller.ts'
+import { onCluster, onTopic } from '../../../callers/caller.ts'
+import type { Caller } from '../../../callers/caller.ts'
 
 /** Returns a function that gives the path of a data file as the caller may see it. */
 export function pathsFor(caller: Caller, topic: TopicRecord, state: TableState | null): (path: string) => string {

@@ -1,11 +1,11 @@
 /** Completes the lag of groups with what their coordinators have measured. So the console can ask often, and no records are read for it. */
 import type { GroupReport, PartitionReport } from '../../../lag/group-lags.ts'
 import { trendOf } from '../../../lag/trend.ts'
-import type { PartitionLag } from '../contract/groups.ts'
-import type { Operations } from '../kafka/calls.ts'
+import type { PartitionLag } from '../../../contract/groups.ts'
+import type { Operations } from '../../../calls/context.ts'
 import { addAges } from '../kafka/group-lag.ts'
 import { describeGroup, summarizeGroups } from '../kafka/groups.ts'
-import { keyOf } from '../kafka/partitions.ts'
+import { keyOf } from '../../../calls/partitions.ts'
 import type { BrokerContext } from './context.ts'
 import { askAll } from './reports.ts'
 

@@ -1,9 +1,9 @@
 /** The counters of this broker over the last hour, for the charts of the console. They are in memory, and end with the process. */
 import type { Registry } from 'prom-client'
 import type { Clock, Timer } from '../../../../storage/env.ts'
-import type { Rates } from '../contract/cluster.ts'
-import { ratesOf } from '../contract/rates.ts'
-import type { Pair, Sample } from '../contract/rates.ts'
+import type { Rates } from '../../../contract/cluster.ts'
+import { ratesOf } from '../../../contract/rates.ts'
+import type { Pair, Sample } from '../../../contract/rates.ts'
 import { countersOf } from './counters.ts'
 
 /** All brokers sample at multiples of this time, so that their samples can be added up. */

@@ -15,10 +15,10 @@ import { FairSlots } from '../../../quotas/fair-slots.ts'
 import type { Dispatcher } from '../../../server/dispatch.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
 import { SqlRunner } from '../../../sql/runner.ts'
-import type { TableAccess } from '../../broker-source.ts'
+import type { TableAccess } from '../../../topics/table-access.ts'
 import type { CredentialVendor } from '../../credentials/credential-vendor.ts'
 import type { HttpSource } from '../../http-source.ts'
-import { DisplayThread } from '../display/display-thread.ts'
+import { DisplayThread } from '../../../display/display-thread.ts'
 import type { History } from './history.ts'
 
 /** The components that the broker passes to its API. */

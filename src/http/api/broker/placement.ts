@@ -3,7 +3,7 @@ import { SPREAD_FROM } from '../../../../storage/cluster/packing.ts'
 import type { Packing } from '../../../../storage/cluster/packing.ts'
 import type { Config } from '../../../config/settings.ts'
 import { packsLeaders } from '../../../cost/saving.ts'
-import type { Overview } from '../contract/cluster.ts'
+import type { Overview } from '../../../contract/cluster.ts'
 
 const LIMITS = `${SPREAD_FROM.traffic / 2 ** 20} MiB/s or ${SPREAD_FROM.partitions} partitions`
 

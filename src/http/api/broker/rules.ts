@@ -1,12 +1,12 @@
 /** The access rule of each API route. The contract says what a route exposes, and this file says how ACLs apply to it. */
 import { onView } from '../../../views/rights.ts'
 import type { Operation } from '../../../security/acls.ts'
-import { onCluster, onTopic, toMonitor } from '../../gate/caller.ts'
+import { onCluster, onTopic, toMonitor } from '../../../callers/caller.ts'
 import type { Rule } from '../../gate/route.ts'
-import { onSubject } from '../../gate/subject-access.ts'
-import { erasureResource } from '../contract/erasures.ts'
-import { routes } from '../contract/routes.ts'
-import type { Checked, RouteKey } from '../contract/routes.ts'
+import { onSubject } from '../../../callers/subject-access.ts'
+import { erasureResource } from '../../../contract/erasures.ts'
+import { routes } from '../../../contract/routes.ts'
+import type { Checked, RouteKey } from '../../../contract/routes.ts'
 import type { kafkaOperations } from '../kafka/api.ts'
 import type { AdminParts } from './parts.ts'
 

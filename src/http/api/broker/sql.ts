@@ -4,10 +4,9 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { topicByName } from '../../../../storage/journal/state.ts'
 import { liveViews } from '../../../../storage/journal/views.ts'
-import { StoreError } from '../../../../storage/objects/object-store.ts'
 import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.ts'
-import { FileGoneError } from '../../../../storage/partition/fetch-ahead.ts'
 import { LocalConnection } from '../../../calls/local-connection.ts'
+import { apiErrorOf, findTopic, sqlProblems } from '../../../calls/queries.ts'
 import { attachConfigOf } from '../../../topics/attachments.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { EncodedList, EncodedObject } from '../../json-pieces.ts'
@@ -16,7 +15,6 @@ import { attachedFields } from '../../../sql/attached-fields.ts'
 import type { Column, WrittenNames } from '../../../sql/calls.ts'
 import { stepLimitsOf } from '../../../sql/changes/apply.ts'
 import { SqlError } from '../../../sql/errors.ts'
-import type { SqlErrorKind } from '../../../sql/errors.ts'
 import { headStart, likelyTopics } from '../../../sql/head-start.ts'
 import type { Job } from '../../../sql/job.ts'
 import { runQuery } from '../../../sql/query.ts'
@@ -30,16 +28,16 @@ import { records, viewOf } from '../../../sql/views.ts'
 import type { ViewHost } from '../../../views/host.ts'
 import { answerOverViews, warningsBehind } from '../../../views/results.ts'
 import { onView } from '../../../views/rights.ts'
-import { onCluster, onTopic } from '../../gate/caller.ts'
-import { uncounted } from '../../gate/holdings.ts'
-import { ApiError } from '../contract/api-error.ts'
-import type { SourceRecord } from '../contract/failed-record.ts'
-import type { Checked } from '../contract/routes.ts'
-import type { sqlRoutes } from '../contract/sql.ts'
-import { CatchUp } from '../derived/catch-up.ts'
-import { appendedWarnings, chainOf, failureWarnings, hidingSources, tableLacksOf } from '../derived/lacks.ts'
-import type { Operations } from '../kafka/calls.ts'
-import { timeOf } from '../kafka/partitions.ts'
+import { onCluster, onTopic } from '../../../callers/caller.ts'
+import { uncounted } from '../../../callers/holdings.ts'
+import { ApiError } from '../../../contract/api-error.ts'
+import type { SourceRecord } from '../../../contract/failed-record.ts'
+import type { Checked } from '../../../contract/routes.ts'
+import type { sqlRoutes } from '../../../contract/sql.ts'
+import { CatchUp } from '../../../derive/catch-up.ts'
+import { appendedWarnings, chainOf, failureWarnings, hidingSources, tableLacksOf } from '../../../derive/lacks.ts'
+import type { Operations } from '../../../calls/context.ts'
+import { timeOf } from '../../../calls/partitions.ts'
 import { ShownNames } from '../../../sql/fields/shown-names.ts'
 import type { Metadata } from '../../../../storage/delta/actions.ts'
 import { queriedNamesOf } from '../../../../storage/delta/value-columns.ts'
@@ -48,21 +46,6 @@ import type { BrokerContext } from './context.ts'
 import { longTransactions, transactionWarnings } from './long-transactions.ts'
 import type { AdminParts } from './parts.ts'
 import { openTable, withTopic } from './tables.ts'
-
-const problems: Record<SqlErrorKind, readonly [status: number, code: string]> = {
-  invalid: [400, 'INVALID_SQL'],
-  unsupported: [400, 'TABLE_NOT_READABLE'],
-  incomplete: [422, 'INCOMPLETE'],
-  timeout: [422, 'SQL_TIME_LIMIT'],
-  memory: [422, 'SQL_MEMORY_LIMIT'],
-  scan: [422, 'SQL_SCAN_LIMIT'],
-  spill: [422, 'SQL_SPILL_LIMIT'],
-  result: [422, 'SQL_RESULT_LIMIT'],
-  busy: [503, 'BUSY'],
-  unavailable: [501, 'SQL_NOT_AVAILABLE'],
-  failed: [500, 'SQL_FAILED'],
-  crashed: [500, 'SQL_FAILED'],
-}
 
 /** What is known of the topics of a query before it reads their rows. */
 interface Found {
@@ -196,7 +179,7 @@ export async function answerQuery(query: Query, context: BrokerContext): Promise
     if (lacks.length > 0 && allowIncomplete !== true)
       throw isErasure
         ? new SqlError('incomplete', lacks.join('\n'))
-        : new ApiError(...problems.incomplete, lacks.join('\n'), WAY_OUT, answer.suggestions, recordsOf(answer))
+        : new ApiError(...sqlProblems.incomplete, lacks.join('\n'), WAY_OUT, answer.suggestions, recordsOf(answer))
     return { ...answer, warnings: [...new Set([...lacks, ...found.warnings.map(hidden), ...answer.warnings])] }
   } catch (error) {
     if (error instanceof SqlError && ['failed', 'crashed'].includes(error.kind)) broker.log.warn({ err: error }, 'an SQL query has failed')
@@ -274,29 +257,6 @@ function topicsFor(context: BrokerContext, { topics, warnings, lacks }: Found, o
   }
 }
 
-/**
- * Finds a topic by its name in SQL. A topic that the caller may not describe is reported as nonexistent. Letter case matters only if it
- * tells two topics apart.
- */
-export async function findTopic(name: string, operation: 'DESCRIBE' | 'READ', { caller }: BrokerContext): Promise<TopicRecord> {
-  const [topic, other] = await caller.findTopic(name)
-  if (topic === undefined)
-    throw new ApiError(
-      404,
-      'UNKNOWN_TOPIC_OR_PARTITION',
-      `topic ${name.slice(0, 300)}: does not exist`,
-      'Table names are topic names. Put double quotes around a name that contains a dash: "page-views".',
-    )
-  if (other !== undefined)
-    throw new SqlError(
-      'invalid',
-      `${name} is ambiguous: it matches the topics ${topic.name} and ${other.name}`,
-      'Use the exact case of the topic name.',
-    )
-  caller.require(onTopic(operation, topic.name), 'a query')
-  return topic
-}
-
 async function open(topic: TopicRecord, parts: AdminParts, signal: AbortSignal): Promise<() => Promise<Table>> {
   const fresh = await parts.tables.reader.open(topic, { flush: true, signal })
   const log = { checkpoints: parts.tables.checkpoints, clock: parts.broker.env.clock }
@@ -321,13 +281,6 @@ function checkEarlierRows(topic: TopicRecord, { caller }: BrokerContext): string
   const reason = `SQL reads the whole table of ${topic.name}, including rows from before bayou.attach.from`
   caller.require(onCluster('ALTER'), `${reason}, which`)
   return `${reason}.`
-}
-
-export function apiErrorOf(error: unknown): unknown {
-  if (error instanceof SqlError) return new ApiError(...problems[error.kind], error.message, error.hint, error.suggestions)
-  if (!(error instanceof StoreError || error instanceof DeltaError || error instanceof FileGoneError)) return error
-  const status = error instanceof DeltaError && (error.kind === 'unsupported' || error.kind === 'invalid') ? 400 : 503
-  return new ApiError(status, 'TABLE_NOT_READABLE', `a table cannot be read: ${error.message}`)
 }
 
 function columnsOf(fields: readonly DeltaField[], prefix = ''): Column[] {

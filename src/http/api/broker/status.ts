@@ -2,7 +2,7 @@
 import { unservedBy } from '../../../api/common/unserved.ts'
 import { packageVersion } from '../../../config/package-version.ts'
 import type { Usage } from '../../../cost/bill.ts'
-import type { BrokerStatus } from '../contract/cluster.ts'
+import type { BrokerStatus } from '../../../contract/cluster.ts'
 import { countersOf, sumOf } from './counters.ts'
 import type { AdminParts } from './parts.ts'
 import { ownSample } from './usage.ts'

@@ -1,6 +1,6 @@
 /** The columns of a table as the API lists them. */
 import type { DeltaField, DeltaType } from '../../../../storage/delta/schema.ts'
-import type { Table } from '../contract/tables.ts'
+import type { Table } from '../../../contract/tables.ts'
 
 export function columnsOf(fields: readonly DeltaField[], parents: readonly string[] = []): Table['columns'] {
   return fields.flatMap(({ name, type }) => {

@@ -4,7 +4,7 @@ import { billedMetrics, sampleOfSeries } from '../../../cost/metrics-usage.ts'
 import type { TimedSample } from '../../../cost/metrics-usage.ts'
 import { budgetMetric, setupOf } from '../../../cost/setup.ts'
 import { growthPerDay } from '../../../topics/growth.ts'
-import type { BrokerUsage } from '../contract/cluster.ts'
+import type { BrokerUsage } from '../../../contract/cluster.ts'
 import { seriesOf } from './counters.ts'
 import type { AdminParts } from './parts.ts'
 

@@ -1,9 +1,9 @@
 /** Reads the records of a window of time, or those that meet a condition. It skips the offsets that are known to have none. */
 import type { RecordCursor } from '../../../../protocol/records/record.ts'
 import type { Run } from '../../../../storage/parquet/positions.ts'
-import type { Context } from './calls.ts'
-import { Scan } from './scan.ts'
-import type { Range, ScanOptions, Visitor } from './scan.ts'
+import type { Context } from '../../../calls/context.ts'
+import { Scan } from '../../../calls/scan.ts'
+import type { Range, ScanOptions, Visitor } from '../../../calls/scan.ts'
 
 /** Unix milliseconds. A record without a timestamp lies before all others. */
 export interface Window {

@@ -1,16 +1,16 @@
 /** Streams the records of a topic as they arrive. */
-import type { Bytes } from '../contract/records.ts'
-import type { Checked, Output } from '../contract/routes.ts'
-import { invalid } from './calls.ts'
-import type { Context } from './calls.ts'
+import type { Bytes } from '../../../contract/records.ts'
+import type { Checked, Output } from '../../../contract/routes.ts'
+import { invalid } from '../../../calls/context.ts'
+import type { Context } from '../../../calls/context.ts'
 import { ALL_TIME, FilteredScan } from './filtered-scan.ts'
 import type { Candidates, Finder, Window } from './filtered-scan.ts'
-import { timeOf, topicOf } from './partitions.ts'
+import { timeOf, topicOf } from '../../../calls/partitions.ts'
 import { cursorOf, positionsOf, positionsToEnd, scanOptions } from './positions.ts'
-import type { ContentOf, RecordOf } from './record-json.ts'
+import type { ContentOf, RecordOf } from '../../../display/record-json.ts'
 import { readerOf } from './record-reader.ts'
 import type { Read } from './record-reader.ts'
-import type { Range } from './scan.ts'
+import type { Range } from '../../../calls/scan.ts'
 
 type Key = 'GET /topics/:topic/records/follow'
 

@@ -5,14 +5,14 @@ import { DescribeShareGroupOffsets } from '../../../../protocol/messages/90-desc
 import { TimeSlice } from '../../../../storage/tasks/time-slices.ts'
 import { ask, check, inChunks } from '../../../calls/calls.ts'
 import { topicOfDerivedId } from '../../../security/derived-clients.ts'
-import type { GroupDetail, PartitionLag } from '../contract/groups.ts'
-import { compareText } from './calls.ts'
-import type { Context } from './calls.ts'
+import type { GroupDetail, PartitionLag } from '../../../contract/groups.ts'
+import { compareText } from '../../../calls/context.ts'
+import type { Context } from '../../../calls/context.ts'
 import { GROUPS_PER_REQUEST } from './group-members.ts'
 import type { DescribedGroup, ListedGroup } from './group-members.ts'
-import { byTopic, keyOf, knownBoundsOf, knownTopics, ledPlacesOf, operationsIn, placesOf, within } from './partitions.ts'
-import type { Place } from './partitions.ts'
-import { Scan } from './scan.ts'
+import { byTopic, keyOf, knownBoundsOf, knownTopics, ledPlacesOf, operationsIn, placesOf, within } from '../../../calls/partitions.ts'
+import type { Place } from '../../../calls/partitions.ts'
+import { Scan } from '../../../calls/scan.ts'
 
 export interface GroupOffset extends Place {
   readonly offset: number

@@ -7,9 +7,9 @@ import { ShareGroupDescribe } from '../../../../protocol/messages/77-share-group
 import { StreamsGroupDescribe } from '../../../../protocol/messages/89-streams-group-describe.ts'
 import { ask, check, inChunks } from '../../../calls/calls.ts'
 import { CONSUMER_PROTOCOL_TYPE, assignedIn } from '../../../groups/classic/consumer-protocol.ts'
-import type { GroupMember, GroupSummary } from '../contract/groups.ts'
-import { compareText } from './calls.ts'
-import type { Context } from './calls.ts'
+import type { GroupMember, GroupSummary } from '../../../contract/groups.ts'
+import { compareText } from '../../../calls/context.ts'
+import type { Context } from '../../../calls/context.ts'
 
 export type ListedGroup = Pick<GroupSummary, 'id' | 'type' | 'protocolType' | 'state'>
 

@@ -3,14 +3,14 @@
  * records that are nearest in time. A partition is finished as soon as one of its records does not fit.
  */
 import { inChunks } from '../../../calls/calls.ts'
-import type { Checked, Output } from '../contract/routes.ts'
-import type { Context } from './calls.ts'
+import type { Checked, Output } from '../../../contract/routes.ts'
+import type { Context } from '../../../calls/context.ts'
 import { cursorOf, positionsOf, scanOptions } from './positions.ts'
 import type { Position } from './positions.ts'
-import { jsonOf } from './record-json.ts'
+import { jsonOf } from '../../../display/record-json.ts'
 import { readerOf } from './record-reader.ts'
 import type { Read, RecordReader } from './record-reader.ts'
-import { RANGES_AT_ONCE, Scan } from './scan.ts'
+import { RANGES_AT_ONCE, Scan } from '../../../calls/scan.ts'
 
 type Input = Checked<'GET /topics/:topic/records'>
 

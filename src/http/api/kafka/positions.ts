@@ -1,12 +1,12 @@
 /** Determines the offsets at which the reading of a topic starts, and formats cursors. */
-import type { Checked } from '../contract/routes.ts'
-import { invalid } from './calls.ts'
-import type { Context } from './calls.ts'
+import type { Checked } from '../../../contract/routes.ts'
+import { invalid } from '../../../calls/context.ts'
+import type { Context } from '../../../calls/context.ts'
 import { ALL_TIME, FilteredScan } from './filtered-scan.ts'
 import type { Window } from './filtered-scan.ts'
-import { LATEST, boundsOf, offsetsAt, placesOf, timeOf, topicOf, within } from './partitions.ts'
-import type { Bounds, OffsetOptions } from './partitions.ts'
-import type { Range, ScanOptions } from './scan.ts'
+import { LATEST, boundsOf, offsetsAt, placesOf, timeOf, topicOf, within } from '../../../calls/partitions.ts'
+import type { Bounds, OffsetOptions } from '../../../calls/partitions.ts'
+import type { Range, ScanOptions } from '../../../calls/scan.ts'
 
 type Reading = Omit<Checked<'GET /topics/:topic/records'>, 'direction' | 'limit'>
 

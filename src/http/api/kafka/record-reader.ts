@@ -1,11 +1,11 @@
 /** Builds the records of a response, and decodes them if the request asks for it. */
 import type { RecordCursor } from '../../../../protocol/records/record.ts'
-import { ApiError } from '../contract/api-error.ts'
-import type { Bytes } from '../contract/records.ts'
-import type { Part, RecordDecoder } from '../display/record-decoder.ts'
-import type { Context } from './calls.ts'
-import { recordAt, weightOf } from './record-json.ts'
-import type { ContentOf, RecordOf } from './record-json.ts'
+import { ApiError } from '../../../contract/api-error.ts'
+import type { Bytes } from '../../../contract/records.ts'
+import type { Part, RecordDecoder } from '../../../display/record-decoder.ts'
+import type { Context } from '../../../calls/context.ts'
+import { recordAt, weightOf } from '../../../display/record-json.ts'
+import type { ContentOf, RecordOf } from '../../../display/record-json.ts'
 import { loadInSlices } from '../../../runtime/load-in-slices.ts'
 
 interface Reading {
@@ -49,7 +49,7 @@ export async function readerOf<Content extends Bytes | Buffer>(
 
 async function decoderOf(topic: string, { decoding, clock, isAlone }: Context): Promise<RecordDecoder> {
   if (decoding === null) throw new ApiError(501, 'NEEDS_HTTP', "decoding requires a connection to a broker's HTTP port")
-  if (isAlone !== true) await loadInSlices(clock, import.meta.url, '../display/record-decoder.ts')
-  const { RecordDecoder: Decoder } = await import('../display/record-decoder.ts')
+  if (isAlone !== true) await loadInSlices(clock, import.meta.url, '../../../display/record-decoder.ts')
+  const { RecordDecoder: Decoder } = await import('../../../display/record-decoder.ts')
   return new Decoder(decoding, clock, topic, await decoding.sources.subjectOf(topic))
 }

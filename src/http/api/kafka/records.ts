@@ -1,10 +1,10 @@
 /** The routes that read and write records. */
-import type { Checked } from '../contract/routes.ts'
-import type { Context } from './calls.ts'
+import type { Checked } from '../../../contract/routes.ts'
+import type { Context } from '../../../calls/context.ts'
 import { followRecords } from './follow.ts'
 import { readPage } from './page.ts'
 import { produceRecords } from './produce.ts'
-import { jsonOf } from './record-json.ts'
+import { jsonOf } from '../../../display/record-json.ts'
 import { searchRecords } from './search.ts'
 
 const FOLLOW = 'GET /topics/:topic/records/follow'

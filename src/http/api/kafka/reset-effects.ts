@@ -1,12 +1,12 @@
 /** What a reset of offsets means for the records that a group reads. */
-import type { ResetEffects } from '../contract/groups.ts'
-import type { Context } from './calls.ts'
+import type { ResetEffects } from '../../../contract/groups.ts'
+import type { Context } from '../../../calls/context.ts'
 import { FilteredScan } from './filtered-scan.ts'
 import type { TableSearch } from './follow.ts'
-import { LATEST, offsetsAt, operationsIn } from './partitions.ts'
-import type { Place, TopicMetadata } from './partitions.ts'
-import { Scan } from './scan.ts'
-import type { Range } from './scan.ts'
+import { LATEST, offsetsAt, operationsIn } from '../../../calls/partitions.ts'
+import type { Place, TopicMetadata } from '../../../calls/partitions.ts'
+import { Scan } from '../../../calls/scan.ts'
+import type { Range } from '../../../calls/scan.ts'
 
 /** No read begins after this time. */
 const READ_MS = 2000

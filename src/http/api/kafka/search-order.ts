@@ -2,10 +2,10 @@
  * Puts the hits of several partitions in the order of time. The partitions are searched in rounds of growing windows, and a hit waits until
  * all of them have reached its time. If too many wait, the latest are dropped, and found again in a later round.
  */
-import type { TopicRecord } from '../contract/records.ts'
+import type { TopicRecord } from '../../../contract/records.ts'
 import { EVENT_BYTES } from './follow.ts'
 import type { Position } from './positions.ts'
-import type { Range } from './scan.ts'
+import type { Range } from '../../../calls/scan.ts'
 
 export interface Hit {
   readonly record: TopicRecord

@@ -2,7 +2,7 @@
  * Slows a search down while it could delay producers: its broker writes, and the event loop runs timers late. That is so if the loop is
  * busy, and also if the threads that decode tables leave it no core.
  */
-import type { Context } from './calls.ts'
+import type { Context } from '../../../calls/context.ts'
 
 /** The delay is measured with a timer of `PROBE_MS`, whenever the search has read for `READ_MS`. */
 const PROBE_MS = 1

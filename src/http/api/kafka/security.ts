@@ -13,9 +13,9 @@ import { idleAcl, idleDenial } from '../../../security/acl-warnings.ts'
 import { nameOf, operations, patternTypes, permissions, resourceTypes } from '../../../security/acls.ts'
 import { saltFrom, saltPassword, scramIterations, scramMechanisms } from '../../../security/scram.ts'
 import type { ScramMechanism } from '../../../security/scram.ts'
-import type { AclBinding, QuotaEntity, securityRoutes } from '../contract/security.ts'
-import { compareText, invalid } from './calls.ts'
-import type { Context, Operations } from './calls.ts'
+import type { AclBinding, QuotaEntity, securityRoutes } from '../../../contract/security.ts'
+import { compareText, invalid } from '../../../calls/context.ts'
+import type { Context, Operations } from '../../../calls/context.ts'
 
 /** The code that matches any value in an ACL filter. */
 const ANY = 1

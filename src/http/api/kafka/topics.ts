@@ -6,10 +6,10 @@ import { DeleteRecords } from '../../../../protocol/messages/21-delete-records.t
 import { CreatePartitions } from '../../../../protocol/messages/37-create-partitions.ts'
 import { IncrementalAlterConfigs } from '../../../../protocol/messages/44-incremental-alter-configs.ts'
 import { TIMEOUT_MS, ask, check, inChunks } from '../../../calls/calls.ts'
-import type { Checked, Output } from '../contract/routes.ts'
-import type { ConfigEntry, topicRoutes } from '../contract/topics.ts'
-import { compareText, invalid } from './calls.ts'
-import type { Context, Operations } from './calls.ts'
+import type { Checked, Output } from '../../../contract/routes.ts'
+import type { ConfigEntry, topicRoutes } from '../../../contract/topics.ts'
+import { compareText, invalid } from '../../../calls/context.ts'
+import type { Context, Operations } from '../../../calls/context.ts'
 import {
   LATEST,
   boundsOf,
@@ -22,8 +22,8 @@ import {
   operationsIn,
   placesOf,
   topicOf,
-} from './partitions.ts'
-import type { TopicMetadata } from './partitions.ts'
+} from '../../../calls/partitions.ts'
+import type { TopicMetadata } from '../../../calls/partitions.ts'
 
 const TOPIC_RESOURCE = 2
 const SET = 0

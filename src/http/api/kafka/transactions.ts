@@ -4,9 +4,9 @@ import { InitProducerId } from '../../../../protocol/messages/22-init-producer-i
 import { DescribeTransactions } from '../../../../protocol/messages/65-describe-transactions.ts'
 import { ListTransactions } from '../../../../protocol/messages/66-list-transactions.ts'
 import { TRANSIENT, ask, check, inChunks } from '../../../calls/calls.ts'
-import { ApiError } from '../contract/api-error.ts'
-import type { OpenTransaction, transactionRoutes } from '../contract/transactions.ts'
-import type { Context, Operations } from './calls.ts'
+import { ApiError } from '../../../contract/api-error.ts'
+import type { OpenTransaction, transactionRoutes } from '../../../contract/transactions.ts'
+import type { Context, Operations } from '../../../calls/context.ts'
 
 const PER_REQUEST = 100
 const ENDING: ReadonlySet<number> = new Set([...TRANSIENT, KafkaError.CONCURRENT_TRANSACTIONS])

@@ -3,7 +3,7 @@ import { UpdateFeatures } from '../../../../protocol/messages/57-update-features
 import { clusterLevel } from '../../../../storage/journal/cluster-changes.ts'
 import { journalFeature } from '../../../api/common/features.ts'
 import { TIMEOUT_MS, ask, check } from '../../../calls/calls.ts'
-import type { Operations } from './calls.ts'
+import type { Operations } from '../../../calls/context.ts'
 
 export const upgradeOperations: Operations<'POST /cluster/upgrade'> = {
   async 'POST /cluster/upgrade'(_, context) {

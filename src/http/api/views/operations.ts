@@ -11,10 +11,11 @@ import { statusOf } from '../../../views/status.ts'
 import { ViewTable } from '../../../views/view-table.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { askAll } from '../broker/reports.ts'
-import { apiErrorOf, viewHostOf } from '../broker/sql.ts'
-import { ApiError } from '../contract/api-error.ts'
-import type { ViewStatus, viewRoutes } from '../contract/views.ts'
-import type { Operations } from '../kafka/calls.ts'
+import { apiErrorOf } from '../../../calls/queries.ts'
+import { viewHostOf } from '../broker/sql.ts'
+import { ApiError } from '../../../contract/api-error.ts'
+import type { ViewStatus, viewRoutes } from '../../../contract/views.ts'
+import type { Operations } from '../../../calls/context.ts'
 
 const TABLES_AT_ONCE = 8
 
