@@ -83,7 +83,7 @@ function appendAll(call: Call, timeoutMs: number): Answer {
   const response: ProduceResponse = { responses: request.topicData.map(topic => resultsOf(topic, parts, broker, context)) }
   const timeSlice = new TimeSlice(broker.env.clock, SLICE_MS)
   for (let i = 0; i < parts.length; i++) {
-    if (!timeSlice.isOver && appendWithinTurn(parts[i]!, call, broker.decompression.isSpent)) continue
+    if (!timeSlice.isOver && appendWithinTurn(parts[i]!, call, broker.decompression.isSpent) === null) continue
     return appendRest(parts.slice(i), timeSlice, call, timeoutMs).then(() => answer(response, parts, call, timeoutMs))
   }
   return answer(response, parts, call, timeoutMs)

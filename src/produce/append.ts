@@ -19,31 +19,33 @@ export const SLICE_MS = 5
 /** Compressed batches that expand to at most this size are checked at once, even if this turn's time for decompression is used up. */
 const SMALL_RECORD_BYTES_MAX = 32 * 1024
 
+/** What a batch needs that cannot be done within this turn of the event loop. */
+type Wait = 'end-check' | 'conversion' | 'validation' | 'promotion' | 'large-check'
+
 /**
- * Appends or refuses one batch. Returns false if checking it would take too long for this turn of the event loop, or if it needs a
- * validation or a wait. A few kilobytes can expand to megabytes, so all requests of a turn share the time for decompression; `isSpent` says
- * that none is left.
+ * Appends, forwards or refuses one batch, and returns null. Otherwise returns what it must wait for. A few kilobytes can expand to
+ * megabytes, so all requests of a turn share the time for decompression; `isSpent` says that none is left.
  */
-export function appendWithinTurn(part: Part, call: Call, isSpent = false): boolean {
+export function appendWithinTurn(part: Part, call: Call, isSpent = false, mayAwaitPromotion = true): Wait | null {
   const { decompression } = call.broker
   const batch = admittedBatch(part, call)
-  if (batch === null) return true
-  if (needsEndCheck(part)) return false
+  if (batch === null) return null
+  if (needsEndCheck(part)) return 'end-check'
   if (needsConversion(batch, call)) {
     const converted = convertWithinTurn(batch, call, isSpent)
-    if (converted.kind === 'expands-too-far') return false
-    return !takeConverted(part, converted) || appendWithinTurn(part, call)
+    if (converted.kind === 'expands-too-far') return 'conversion'
+    return takeConverted(part, converted) ? appendWithinTurn(part, call) : null
   }
-  if (!part.isValidated && part.log!.config?.validation !== undefined) return false
-  if (takesCopies(part)) return forward(part, batch, call, true)
+  if (!part.isValidated && part.log!.config?.validation !== undefined) return 'validation'
+  if (takesCopies(part)) return forward(part, batch, call, mayAwaitPromotion) ? null : 'promotion'
   const options = appendOptions(part, call)
   const outcome =
     codecOf(attributesOf(batch)) === CODEC_NONE
       ? part.log!.appendWithinTurn(batch, options)
       : decompression.spend(() => part.log!.appendWithinTurn(batch, options, isSpent ? SMALL_RECORD_BYTES_MAX : undefined))
-  if (outcome === null) return false
+  if (outcome === null) return 'large-check'
   settle(part, batch, outcome, call)
-  return true
+  return null
 }
 
 /**
@@ -69,29 +71,35 @@ export async function appendRest(parts: readonly Part[], timeSlice: TimeSlice, c
           continue
         }
       }
-      if (appendWithinTurn(part, call)) continue
-      const records = oneBatch(part.records)!
-      if (needsEndCheck(part)) {
-        refuseUnchecked(part, records, call)
-        continue
-      }
-      if (needsConversion(records, call)) {
-        const converted = await convertInThread(records, call)
-        if (!takeConverted(part, converted) || appendWithinTurn(part, call)) continue
-      }
-      const { validation } = part.log!.config ?? {}
-      if (validation !== undefined && (!(await validate(part, validation, call, untilMs)) || appendWithinTurn(part, call))) continue
-      if (takesCopies(part)) {
-        await waitForPromotion(part, call, untilMs)
-        if (takesCopies(part) ? forward(part, oneBatch(part.records)!, call, false) : appendWithinTurn(part, call)) continue
-      }
-      const judged = await part.log!.judgeLarge(oneBatch(part.records)!, 'client')
-      // The batch is admitted again, since its transaction may have ended meanwhile.
-      const batch = admittedBatch(part, call)
-      if (batch !== null) settle(part, batch, part.log!.appendJudged(judged, appendOptions(part, call)), call)
+      let wait = appendWithinTurn(part, call)
+      while (wait !== null) wait = await appendAfter(wait, part, call, untilMs)
     }
   } finally {
     release()
+  }
+}
+
+/** Waits, and goes on as `appendWithinTurn`. The batch is admitted again after each wait, since its transaction may have ended meanwhile. */
+async function appendAfter(wait: Wait, part: Part, call: Call, untilMs: number): Promise<Wait | null> {
+  const records = oneBatch(part.records)!
+  switch (wait) {
+    case 'end-check':
+      // `appendRest` has waited for it already.
+      refuseUnchecked(part, records, call)
+      return null
+    case 'conversion':
+      return takeConverted(part, await convertInThread(records, call)) ? appendWithinTurn(part, call) : null
+    case 'validation':
+      return (await validate(part, part.log!.config!.validation!, call, untilMs)) ? appendWithinTurn(part, call) : null
+    case 'promotion':
+      await waitForPromotion(part, call, untilMs)
+      return appendWithinTurn(part, call, false, false)
+    case 'large-check': {
+      const judged = await part.log!.judgeLarge(records, 'client')
+      const batch = admittedBatch(part, call)
+      if (batch !== null) settle(part, batch, part.log!.appendJudged(judged, appendOptions(part, call)), call)
+      return null
+    }
   }
 }
 
