@@ -10,18 +10,18 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { storedTopics } from '../../storage/journal/soft-deleted-topics.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
-import type { JournalState } from '../../storage/journal/state.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { openExistingStore } from '../../storage/objects/open-store.ts'
 import type { OpenStoreOptions } from '../../storage/objects/open-store.ts'
 import { probeStore } from '../../storage/objects/probe.ts'
 import { journalPrefix } from '../../storage/paths.ts'
-import { withLanes } from '../runtime/open-lane-stores.ts'
+import { LaneStoreError } from '../../storage/recovery/lane-store-label.ts'
+import { openLanes } from '../runtime/open-lane-stores.ts'
 import { checkBucket, checkReplication } from './bucket.ts'
 import { ok, orFine, ordered, sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
-import { checkLaneStores } from './lane-stores.ts'
+import { checkLaneStores, laneStoreFailure } from './lane-stores.ts'
 import { remakeAdvice } from './lanes.ts'
 import type { Lanes } from './lanes.ts'
 import { checkSchemas } from './schemas.ts'
@@ -58,60 +58,62 @@ export async function examineStore(
       findings.push(ok('store.guarantees', 'store', 'Conditional writes are atomic, and listings are consistent and ordered.'))
       findings.push(...(await checkBucket(store, env)))
       if (options.withContract === true) findings.push(...(await checkContract(store, env, onProgress)))
-      for (const finding of await checkContent(store, env, onProgress, options)) findings.push(finding)
-      findings.push(...checkReplication(store))
-      if (findings.some(({ id, severity }) => id === 'store.journal' && severity === 'ok')) {
-        findings.push(...(await checkLaneStores(store, url, env, options)))
-        const has = (failed: string): boolean => findings.some(({ id }) => id === failed)
-        const { files, checkPlans } = options
-        const how = { env, withRepair: files === 'repair', areSchemasReadable: !has('store.schemas'), onProgress }
-        if (!has('store.lanes'))
-          await withLanes(store, url, env, options, async (lanes, journal) => {
-            const check = { ...how, store: lanes, journal }
-            if (checkPlans !== undefined && how.areSchemasReadable) findings.push(...(await checkPlans(check)))
-            if (files !== undefined) for (const finding of await verifyStore(check)) findings.push(finding)
-          })
-      }
+      for await (const some of checkContent(store, url, env, onProgress, options)) for (const finding of some) findings.push(finding)
     }
   } catch (error) {
-    if (!(error instanceof StoreError)) throw error
-    findings.push(storeFailure(error, url))
+    if (error instanceof LaneStoreError) findings.push(laneStoreFailure(error))
+    else if (error instanceof StoreError) findings.push(storeFailure(error, url))
+    else throw error
   } finally {
     await store?.close()
   }
   return ordered(findings)
 }
 
-async function checkContent(
+/** Yields the findings of each step, so that they are kept if a later step throws. */
+async function* checkContent(
   store: ObjectStore,
+  url: string,
   env: Env,
   onProgress: (text: string) => void,
-  { files }: StoreExamination,
-): Promise<Finding[]> {
+  options: StoreExamination,
+): AsyncGenerator<Finding[], void> {
+  const { files, checkPlans } = options
+  const journal = await openJournal(store, env)
+  if (!(journal instanceof Journal)) return yield [journal, ...checkReplication(store)]
+  try {
+    const { state } = journal
+    const message = `The journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
+    const own = [...storedTopics(state)].filter(topic => !isAttached(topic))
+    const withRepair = files === 'repair'
+    const ofSchemas = await checkSchemas(store, env, withRepair)
+    const ofLogs = await checkLogs(own, store, env, onProgress)
+    yield [ok('store.journal', 'store', message), ...ofSchemas, ...ofLogs, ...checkReplication(store)]
+
+    await journal.poll()
+    await using lanes = await openLanes(store, journal, url, env, options)
+    yield await checkLaneStores(lanes.opened, env)
+    const areSchemasReadable = ofSchemas.every(({ id }) => id !== 'store.schemas')
+    const check = { store: lanes, env, journal, withRepair, areSchemasReadable, onProgress }
+    if (checkPlans !== undefined && areSchemasReadable) yield await checkPlans(check)
+    if (files !== undefined) yield await verifyStore(check)
+  } finally {
+    await journal.close()
+  }
+}
+
+/** Returns a finding if there is no journal, or if it is damaged. */
+async function openJournal(store: ObjectStore, env: Env): Promise<Journal | Finding> {
   const [id, subject] = ['store.journal', 'store']
   if ((await store.list(journalPrefix, { limit: 1 })).length === 0)
-    return [{ id, severity: 'info', subject, message: 'No broker has used this store yet.', advice: null }]
-  let state: JournalState
+    return { id, severity: 'info', subject, message: 'No broker has used this store yet.', advice: null }
   try {
-    const journal = await Journal.open(store, env, { isReadOnly: true })
-    state = journal.state
-    await journal.close()
+    return await Journal.open(store, env, { isReadOnly: true })
   } catch (error) {
     if (error instanceof StoreError || !(error instanceof Error)) throw error
-    return [
-      {
-        id,
-        severity: 'error',
-        subject,
-        message: sentence(`The metadata journal cannot be read: ${error.message}`),
-        advice: 'See docs/DISASTER-RECOVERY.md.',
-      },
-    ]
+    const message = sentence(`The metadata journal cannot be read: ${error.message}`)
+    return { id, severity: 'error', subject, message, advice: 'See docs/DISASTER-RECOVERY.md.' }
   }
-  const message = `The journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
-  const own = [...storedTopics(state)].filter(topic => !isAttached(topic))
-  const ofSchemas = await checkSchemas(store, env, files === 'repair')
-  return [ok(id, subject, message), ...ofSchemas, ...(await checkLogs(own, store, env, onProgress))]
 }
 
 async function checkLogs(

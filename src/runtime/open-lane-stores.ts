@@ -35,27 +35,24 @@ export async function withLaneStores<T>(
   use: (stores: readonly ObjectStore[]) => Promise<T>,
 ): Promise<T> {
   if ((await main.list(journalPrefix, { limit: 1 })).length === 0) return await use([])
-  return await withLanes(main, url, env, options, lanes => use(lanes.opened))
+  const journal = await Journal.open(main, env, { isReadOnly: true })
+  try {
+    await using lanes = await openLanes(main, journal, url, env, options)
+    return await use(lanes.opened)
+  } finally {
+    await journal.close()
+  }
 }
 
-/**
- * Like `withLaneStores`, for a store that is known to have a journal. `use` gets the journal, and one store that covers the main store and
- * all lanes.
- */
-export async function withLanes<T>(
-  main: ObjectStore,
-  url: string,
-  env: Env,
-  options: OpenStoreOptions,
-  use: (lanes: LaneStores, journal: Journal) => Promise<T>,
-): Promise<T> {
-  const journal = await Journal.open(main, env, { isReadOnly: true })
+/** Returns one store that covers the main store and all lanes, for reading. Throws as `withLaneStores` does. */
+export async function openLanes(main: ObjectStore, journal: Journal, url: string, env: Env, options: OpenStoreOptions): Promise<LaneStores> {
   const open = (at: LaneStoreAddress): Promise<ObjectStore> => openExistingStore(at.address, env, laneStoreOptions(options, at))
   const lanes = new LaneStores({ env, main, mainAddress: fullAddress(url), open })
   try {
     await lanes.start(journal, true)
-    return await use(lanes, journal)
-  } finally {
-    await Promise.all([lanes.close(), journal.close()])
+    return lanes
+  } catch (error) {
+    await lanes.close()
+    throw error
   }
 }

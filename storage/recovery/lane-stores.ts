@@ -150,6 +150,10 @@ export class LaneStores implements ObjectStore {
     await Promise.all(this.#opened.splice(0).map(store => store.close()))
   }
 
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
   #with<T>(key: string, request: (store: ObjectStore, ref?: LaneStoreRef) => Promise<T>): Promise<T> {
     const incarnation = incarnationOfKey(key)
     if (incarnation === null || this.#journal === null) return request(this.#main)
