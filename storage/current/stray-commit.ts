@@ -15,9 +15,14 @@ const FILES_CHECKED = 1000
 /** Later, the vacuum may have deleted the files that the commit replaced, and a table that has only lost its other commits looks the same. */
 const AGE_MAX_MS = 300_000
 
+/** Whether a log lacks its beginning, as one with a stray commit does. */
+export function isTruncated(error: unknown): boolean {
+  return error instanceof DeltaError && error.kind === 'truncated'
+}
+
 /** Returns the key of the stray commit that has caused an error in reading a table, or null if there is none. Throws StoreError. */
 export async function strayCommit(store: ObjectStore, clock: Clock, location: string, error: unknown): Promise<string | null> {
-  if (!(error instanceof DeltaError && error.kind === 'truncated')) return null
+  if (!isTruncated(error)) return null
   const [left, more] = await store.list(deltaLogPrefix(location), { limit: 2 })
   const lone = left === undefined || more !== undefined ? null : parseLogFile(deltaLogPrefix(location), left)
   // A new table may have been begun since the error.

@@ -21,7 +21,7 @@ export const appIds = {
   partition: (partition: number): string => `bayou/current/${partition}`,
   /** `endsOf` for the version of the topic's table that was upserted last. */
   ends: 'bayou/current/ends',
-  /** The same, but release 0.10.0 does not advance it. That release compares keys with their schema ids, whatever `Facts.keyIds` says. */
+  /** The same. Where it lags, the last upsert has ignored `Facts.keyIds`, as release 0.10.0 did. */
   keyedEnds: 'bayou/current/keyed',
   /** The version of the topic's table that was upserted last. */
   source: 'bayou/current/source',
@@ -48,49 +48,65 @@ export function notesKeyOf(location: string, txns: Txns): string | null {
 /** For each schema id that keys have had, the id that stands for it. An entry never changes, because rows are stored under it. */
 export type KeyIds = Readonly<Record<number, number>>
 
-/** What a current-state table knows of its topic, stored as JSON in a table property. It changes rarely. */
-export interface Facts extends SourceFacts, SourceSchema {
-  /** Whether the records are the changes of a database. That decides what a key is, so it changes only while the table is empty. */
+/** What a current-state table knows of its topic, stored as one JSON object in a table property. It changes rarely. */
+export interface Facts extends KeyFacts, ColumnFacts, BuildFacts, FlawFacts, SourceFacts, SourceSchema {}
+
+/** Fields that are left out of the JSON while they do not apply. */
+type Optional<T> = { readonly [Key in keyof T]?: T[Key] | undefined }
+
+/** What a key is. The first two change only while the table is empty. */
+interface KeyFacts {
+  /** Whether the records are the changes of a database. */
   readonly isDatabase: boolean
-  /** Those of the topic's table, if the rows have its top-level columns. Absent if the table stores the internal names. */
-  readonly names?: RecordNames | undefined
-  /** Whether keys of 8 bytes have the id of a schema. Like `isDatabase`, it changes only while the table is empty. */
+  /** Whether keys of 8 bytes have the id of a schema. */
   readonly keysHaveIds: boolean
-  /**
-   * The table was begun by release 0.3.0, which treated all changes as those of one table, and no truncate of all tables has come since.
-   */
-  readonly mixesTables?: boolean | undefined
-  readonly reinsert?: Reinsert | undefined
-  /** The list columns for which Debezium has sent its placeholder. A null in them is a real null. */
-  readonly withPlaceholders?: readonly string[] | undefined
-  /** Records older than this left the topic before they were upserted, and no truncate or snapshot has begun since. */
-  readonly lostBeforeMs?: number | undefined
-  /** The version of the topic's table from which this table was built. */
-  readonly builtAt?: number | undefined
-  /** Another program has deleted or changed rows of the topic's table since `builtAt`, last in the version `editedAt`. */
-  readonly isEdited?: boolean | undefined
-  readonly editedAt?: number | undefined
-  /** Checksums of the `Flaw.causes` that a user has declared to be false alarms. */
-  readonly accepted?: readonly number[] | undefined
   /** Absent if a release before 0.11.0 has upserted into the table, whose keys are then compared with their schema ids. */
   readonly keyIds?: KeyIds | undefined
   /** The same for such a table, where it only shows that a key may have several rows. */
   readonly comparedKeyIds?: KeyIds | undefined
-  /** The table was built by a release whose compaction keeps a tombstone while another partition has an older row of its key. */
-  readonly keepsTombstones?: boolean | undefined
-  /** The topic's columns were backfilled when it no longer had the records from before this time. */
-  readonly untypedBeforeMs?: number | undefined
-  /** The columns that the topic has lost by a change of its format. A row with a value in one of them lacks the present ones. */
-  readonly formerColumns?: readonly string[] | undefined
-  /** The format is `bytes`, but the topic still has the columns of an earlier one, which are null in new rows. */
-  readonly fillsNoColumns?: boolean | undefined
-  /** Database changes have arrived, but too late to set `isDatabase`. */
-  readonly isMisread?: boolean | undefined
-  /** How the table of the topic was typed when the rows got their columns. */
-  readonly typing?: Pick<Typing, 'format' | 'epoch' | 'expected'> | undefined
-  /** What the columns are: those of `after` in Debezium's envelopes, of flattened changes, of documents, or of the topic. */
-  readonly shape?: 'envelopes' | 'flattened' | 'documents' | 'records' | undefined
 }
+
+/** Where the columns come from. */
+type ColumnFacts = Optional<{
+  /** They are those of `after` in Debezium's envelopes, of flattened changes, of documents, or of the topic. */
+  shape: 'envelopes' | 'flattened' | 'documents' | 'records'
+  /** Those of the topic's table, if the rows have its top-level columns. Absent if the table stores the internal names. */
+  names: RecordNames
+  /** How the table of the topic was typed when the rows got their columns. */
+  typing: Pick<Typing, 'format' | 'epoch' | 'expected'>
+  /** The list columns for which Debezium has sent its placeholder. A null in them is a real null. */
+  withPlaceholders: readonly string[]
+}>
+
+/** Set when the table is built. */
+type BuildFacts = Optional<{
+  /** The version of the topic's table from which it was built. */
+  builtAt: number
+  /** Since then, compaction has kept a tombstone while another partition had an older row of its key. */
+  keepsTombstones: boolean
+}>
+
+/** Why rows may be wrong; `flaws.ts` has a text for each. A sound table has none of these. */
+type FlawFacts = Optional<{
+  /** Records older than this left the topic before they were upserted, and no truncate or snapshot has begun since. */
+  lostBeforeMs: number
+  /** Another program has deleted or changed rows of the topic's table since `builtAt`, last in the version `editedAt`. */
+  isEdited: boolean
+  editedAt: number
+  reinsert: Reinsert
+  /** Database changes have arrived, but too late to set `isDatabase`. */
+  isMisread: boolean
+  /** The table has rows of format 0.3.0, which name no source table, and no truncate of all tables has come since. */
+  mixesTables: boolean
+  /** The topic's columns were backfilled when it no longer had the records from before this time. */
+  untypedBeforeMs: number
+  /** The columns that the topic has lost by a change of its format. A row with a value in one of them lacks the present ones. */
+  formerColumns: readonly string[]
+  /** The format is `bytes`, but the topic still has the columns of an earlier one, which are null in new rows. */
+  fillsNoColumns: boolean
+  /** Checksums of the `Flaw.causes` that a user has declared to be false alarms. */
+  accepted: readonly number[]
+}>
 
 /** An insert of a key that had a row. Rows were removed between the two, so those that are older than the insert may be gone. */
 export interface Reinsert {

@@ -5,7 +5,7 @@
 import type { TablePlace as AttachedPlace } from '../attached/source-table.ts'
 import { currentTableOf } from '../current/location.ts'
 import { isSameLog, noteLog } from '../current/same-log.ts'
-import { strayCommit } from '../current/stray-commit.ts'
+import { isTruncated, strayCommit } from '../current/stray-commit.ts'
 import { appIds, endsOf } from '../current/table-format.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { DeltaError } from '../delta/errors.ts'
@@ -114,7 +114,7 @@ export class FreshTables {
       if (!(await isSameLog(store, this.#follow(location)))) this.#forget(location)
       const table = this.#follow(location)
       const state = await this.#read(null, location, null).catch(async (error: unknown) => {
-        if (!(error instanceof DeltaError && error.kind === 'truncated')) throw error
+        if (!isTruncated(error)) throw error
         if ((await strayCommit(store, engine.env.clock, location, error)) !== null) throw missing(location)
         // The maintainer may just have deleted a stray commit.
         return await this.#read(null, location, null)
