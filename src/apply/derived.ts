@@ -7,7 +7,7 @@ import { planOf } from '../sql/derive/plan.ts'
 import { SqlError } from '../sql/errors.ts'
 import { applyDeclaration } from '../topics/declared-topics.ts'
 import { onTopic } from '../callers/caller.ts'
-import { ownCaller } from '../calls/call-context.ts'
+import { ownerCaller } from '../callers/own-callers.ts'
 import type { ApplyContext } from './context.ts'
 import { ApiError } from '../contract/api-error.ts'
 import { routes } from '../contract/routes.ts'
@@ -106,8 +106,7 @@ async function planChange(
 function successorOf({ name }: TopicRecord, current: Derivation, context: PlanContext): string {
   const { principal } = context.caller
   if (principal.type !== 'User') return current.owner
-  const audited = { api: 'Apply', route: 'POST /declarations' }
-  const owner = ownCaller(context.parts, { type: 'User', name: current.owner }, audited, current.host.replace(/^\//, ''))
+  const owner = ownerCaller(context.parts.broker, current, { api: 'Apply', route: 'POST /declarations' })
   const mayRun = owner.may(onTopic('WRITE', name)) && sourcesOf(current, context).every(source => owner.may(onTopic('READ', source)))
   return mayRun ? current.owner : principal.name
 }

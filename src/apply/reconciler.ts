@@ -6,7 +6,7 @@ import type { LocalParts } from '../calls/local-connection.ts'
 import type { Declarations } from '../declarations/declarations.ts'
 import { peerBroker } from '../security/principal.ts'
 import type { Principal } from '../security/principal.ts'
-import { ownCaller, unrestrictedUser } from '../calls/call-context.ts'
+import { ownCaller, unrestrictedUser } from '../callers/own-callers.ts'
 import type { ApplyContext } from './context.ts'
 import type { Caller } from '../callers/caller.ts'
 import { ApiError } from '../contract/api-error.ts'
@@ -54,7 +54,7 @@ export class Reconciler {
     const connections: LocalConnection[] = []
     const end = (): void => connections.splice(0).forEach(kafka => kafka.end())
     const contextFor = (principal: Principal): ApplyContext => {
-      const caller = ownCaller(this.#parts, principal, { api: 'Apply', route: 'declarations.file' })
+      const caller = ownCaller(this.#parts.broker, principal, { api: 'Apply', route: 'declarations.file' })
       const kafka = new LocalConnection(this.#parts, caller)
       connections.push(kafka)
       return this.#contextOf(caller, kafka)
@@ -64,7 +64,7 @@ export class Reconciler {
     try {
       const context = contextFor(peerBroker)
       // Without ACLs the owner does not matter, and a broker that a rollout has yet to replace must not reset it.
-      const defaultOwner = context.caller.hasAcls ? unrestrictedUser(this.#parts)?.name : undefined
+      const defaultOwner = context.caller.hasAcls ? unrestrictedUser(this.#parts.broker.config)?.name : undefined
       const steps = await planSteps(this.#open, { ...context, asOwner, defaultOwner, note: text => this.#note(text) })
       if (!steps.some(({ isInvalid }) => isInvalid)) await applySteps(steps, context)
       signal.throwIfAborted()
@@ -101,7 +101,7 @@ export class Reconciler {
   }
 
   #defaultOwner(): string {
-    const owner = unrestrictedUser(this.#parts)
+    const owner = unrestrictedUser(this.#parts.broker.config)
     if (owner === null)
       throw new ApiError(403, 'POLICY_VIOLATION', 'The declaration must specify an owner, because no super user is configured.')
     return owner.name

@@ -5,9 +5,9 @@ import { viewByName, withSourceViews } from '../../storage/journal/views.ts'
 import type { ViewRecord } from '../../storage/journal/views.ts'
 import type { Broker } from '../api/common/services.ts'
 import { ApiError } from '../contract/api-error.ts'
-import { Caller, onTopic } from '../callers/caller.ts'
-import type { Need } from '../callers/caller.ts'
-import { unrestricted } from '../callers/permission.ts'
+import { onTopic } from '../callers/caller.ts'
+import type { Caller, Need } from '../callers/caller.ts'
+import { ownerCaller } from '../callers/own-callers.ts'
 import type { Operation } from '../security/acls.ts'
 
 const byFoldedName = new WeakMap<JournalState['topics'], Map<string, TopicRecord[]>>()
@@ -26,15 +26,8 @@ export function noSuchView(name: string): ApiError {
   return new ApiError(404, 'NO_SUCH_VIEW', `view ${name.slice(0, 300)}: does not exist`)
 }
 
-export function ownerOf({ name, owner, host }: ViewRecord, broker: Broker): Caller {
-  return new Caller({
-    identity: { principal: { type: 'User', name: owner }, isRevoked: () => false },
-    address: host.replace(/^\//, ''),
-    permission: unrestricted,
-    audited: { api: 'View', route: `views.${name}` },
-    authority: broker,
-    clock: broker.env.clock,
-  })
+export function ownerOf(view: ViewRecord, broker: Broker): Caller {
+  return ownerCaller(broker, view, { api: 'View', route: `views.${view.name}` })
 }
 
 /** The topics that the names in a view's query may stand for. SQL ignores letter case unless that is ambiguous. */

@@ -5,7 +5,7 @@ import type { Examination } from '../../../doctor/socket.ts'
 import { peerBroker } from '../../../security/principal.ts'
 import { uncounted } from '../../../callers/holdings.ts'
 import { topicOperations } from '../kafka/topics.ts'
-import { ownCaller, unrestrictedUser } from '../../../calls/call-context.ts'
+import { ownCaller, unrestrictedUser } from '../../../callers/own-callers.ts'
 import { contextOf } from './context.ts'
 import { findingsOf } from './doctor.ts'
 import type { AdminParts } from './parts.ts'
@@ -20,8 +20,8 @@ const partlySampled: Finding = {
 
 export async function examine(parts: AdminParts): Promise<Examination> {
   // The checks sample messages, and only the fetches of users are forwarded to other leaders.
-  const user = unrestrictedUser(parts)
-  const caller = ownCaller(parts, user ?? peerBroker, { api: 'Doctor', route: 'socket' })
+  const user = unrestrictedUser(parts.broker.config)
+  const caller = ownCaller(parts.broker, user ?? peerBroker, { api: 'Doctor', route: 'socket' })
   const kafka = new LocalConnection(parts, caller)
   try {
     const context = contextOf(parts, caller, kafka, uncounted)

@@ -6,7 +6,7 @@ import { topicByName } from '../../../../storage/journal/state.ts'
 import { liveViews } from '../../../../storage/journal/views.ts'
 import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.ts'
 import { LocalConnection } from '../../../calls/local-connection.ts'
-import { apiErrorOf, findTopic, sqlProblems } from '../../../calls/queries.ts'
+import { apiErrorOf, findTopic, inJob, sqlProblems, withApiErrors } from '../../../calls/queries.ts'
 import { attachConfigOf } from '../../../topics/attachments.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { EncodedList, EncodedObject } from '../../json-pieces.ts'
@@ -121,9 +121,9 @@ async function resultOf(
   const startMs = context.clock.monotonic()
   const sinceMs = since === undefined ? null : timeOf(since)
   const query = { sql, parameters: params, limit, sinceMs, asObjects: rowFormat === 'objects', file, allowIncomplete }
-  const answering = answerOverViews(query, context.caller, viewHostOf(context.parts, context.signal), whole =>
-    answerQuery(whole, context),
-  ).catch((error: unknown) => Promise.reject(apiErrorOf(error) as Error))
+  const answering = withApiErrors(() =>
+    answerOverViews(query, context.caller, viewHostOf(context.parts, context.signal), whole => answerQuery(whole, context)),
+  )
   const [long, { columns, rows, truncated, tables, warnings }] = await Promise.all([longTransactions(context), answering])
   const blocked = (topic: string): string[] => transactionWarnings(topic, long, context)
   for (const { name } of tables)
@@ -138,13 +138,9 @@ export interface Condition extends WrittenNames {
 }
 
 /** The line feeds end an SQL comment. A text that parses without parentheses around it is a single condition. Throws ApiError. */
-export async function conditionOf(where: string, { parts, signal, caller }: BrokerContext): Promise<Condition> {
-  try {
-    const { names, recordNames } = await parts.sql.run(job => job.inspect(`SELECT 1 WHERE\n${where}\n`), signal, caller.holder)
-    return { sql: `(\n${where}\n)`, names, recordNames }
-  } catch (error) {
-    throw apiErrorOf(error)
-  }
+export async function conditionOf(where: string, context: BrokerContext): Promise<Condition> {
+  const { names, recordNames } = await withApiErrors(() => inJob(context, job => job.inspect(`SELECT 1 WHERE\n${where}\n`)))
+  return { sql: `(\n${where}\n)`, names, recordNames }
 }
 
 /**
@@ -201,7 +197,7 @@ export function viewHostOf(parts: AdminParts, caused: AbortSignal): ViewHost {
       signal.addEventListener('abort', () => kafka.end(), { signal: kafka.signal })
       return await answerQuery(query, contextOf(parts, caller, kafka, uncounted))
     },
-    inJob: (work, { holder }) => sql.run(work, signal, holder).catch((error: unknown) => Promise.reject(apiErrorOf(error) as Error)),
+    inJob: (work, { holder }) => withApiErrors(() => sql.run(work, signal, holder)),
     lacksOf: topic => tableLacksOf(topic, broker, true),
   }
 }

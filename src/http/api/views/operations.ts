@@ -11,7 +11,7 @@ import { statusOf } from '../../../views/status.ts'
 import { ViewTable } from '../../../views/view-table.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { askAll } from '../broker/reports.ts'
-import { apiErrorOf } from '../../../calls/queries.ts'
+import { apiErrorOf, withApiErrors } from '../../../calls/queries.ts'
 import { viewHostOf } from '../broker/sql.ts'
 import { ApiError } from '../../../contract/api-error.ts'
 import type { ViewStatus, viewRoutes } from '../../../contract/views.ts'
@@ -63,13 +63,11 @@ export const viewOperations: Operations<keyof typeof viewRoutes, BrokerContext> 
 }
 
 /** Runs `work` with the newest definitions. Throws ApiError. */
-export async function withHost<T>({ parts, signal }: BrokerContext, work: (host: ViewHost) => Promise<T>): Promise<T> {
-  try {
+export function withHost<T>({ parts, signal }: BrokerContext, work: (host: ViewHost) => Promise<T>): Promise<T> {
+  return withApiErrors(async () => {
     await parts.broker.leaders.refresh('views')
     return await work(viewHostOf(parts, signal))
-  } catch (error) {
-    throw apiErrorOf(error)
-  }
+  })
 }
 
 function find(name: string, { broker }: ViewHost): ViewRecord {
