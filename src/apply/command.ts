@@ -8,7 +8,10 @@ import { applySteps, entriesOf, planSteps } from './apply.ts'
 import type { ApplyContext } from './context.ts'
 import { unlistedAcls } from './unlisted-acls.ts'
 
-export async function applyFile({ text, dryRun }: Checked<'POST /declarations'>, context: ApplyContext): Promise<Output<'POST /declarations'>> {
+export async function applyFile(
+  { text, dryRun }: Checked<'POST /declarations'>,
+  context: ApplyContext,
+): Promise<Output<'POST /declarations'>> {
   const { caller, parts, clock } = context
   const read = await readDeclarations({ text, config: parts.broker.config }, clock)
   if ('problem' in read) throw invalid(read.problem, 'See docs/DECLARATIONS.md for the file format.')

@@ -51,8 +51,7 @@ async function planOf({ name, sql, everyMs, owner: declared }: ViewDeclaration, 
     warnings,
     async apply() {
       const change = { view: name, everyMs: everyMs ?? null, ...(setsQuery && { sql }) }
-      const applying =
-        view === null ? setter.run('POST /views', { name, sql, everyMs }) : setter.run('PATCH /views/:view', change)
+      const applying = view === null ? setter.run('POST /views', { name, sql, everyMs }) : setter.run('PATCH /views/:view', change)
       return (await applying).warnings
     },
   }

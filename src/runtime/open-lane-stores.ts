@@ -45,7 +45,13 @@ export async function withLaneStores<T>(
 }
 
 /** Returns one store that covers the main store and all lanes, for reading. Throws as `withLaneStores` does. */
-export async function openLanes(main: ObjectStore, journal: Journal, url: string, env: Env, options: OpenStoreOptions): Promise<LaneStores> {
+export async function openLanes(
+  main: ObjectStore,
+  journal: Journal,
+  url: string,
+  env: Env,
+  options: OpenStoreOptions,
+): Promise<LaneStores> {
   const open = (at: LaneStoreAddress): Promise<ObjectStore> => openExistingStore(at.address, env, laneStoreOptions(options, at))
   const lanes = new LaneStores({ env, main, mainAddress: fullAddress(url), open })
   try {

@@ -21,7 +21,7 @@ export const appIds = {
   partition: (partition: number): string => `bayou/current/${partition}`,
   /** `endsOf` for the version of the topic's table that was upserted last. */
   ends: 'bayou/current/ends',
-  /** The same. Where it lags, the last upsert has ignored `Facts.keyIds`, as release 0.10.0 did. */
+  /** The same. If it is behind, the last upsert has compared keys with their schema ids, whatever `Facts.keyIds` says. */
   keyedEnds: 'bayou/current/keyed',
   /** The version of the topic's table that was upserted last. */
   source: 'bayou/current/source',

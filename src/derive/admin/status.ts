@@ -50,10 +50,7 @@ export async function lackWarnings(topics: readonly TopicRecord[], context: Deri
 
 export async function statusesOf(topics: readonly TopicRecord[], context: DeriveContext): Promise<DerivedTopic[]> {
   const { caller } = context
-  const [problems, reports] = await Promise.all([
-    problemsOf(topics, context),
-    topics.length === 0 ? [] : context.askForNotes(),
-  ])
+  const [problems, reports] = await Promise.all([problemsOf(topics, context), topics.length === 0 ? [] : context.askForNotes()])
   const notes = new Map(reports.flatMap(({ report }) => Object.entries(report ?? {})))
   const lacksIn = await lackWarnings(topics, context)
   const statuses: DerivedTopic[] = []
