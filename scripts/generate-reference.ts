@@ -6,7 +6,6 @@ import { parse } from 'yaml'
 import { replacePart } from '../bench/report.ts'
 import type { Cli } from '../src/cli/host.ts'
 import { programFor } from '../src/cli/program.ts'
-import { flagName, settingNames } from '../src/config/settings.ts'
 import { routes } from '../src/contract/routes.ts'
 
 interface Alert {
@@ -37,15 +36,9 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 async function commandTable(): Promise<string> {
   const names = (await cli.programFor(undefined)).commands.map(command => command.name())
   const loaded = await Promise.all(names.map(async name => (await cli.programFor(name)).commands.find(one => one.name() === name)!))
-  const leaves = loaded.flatMap(leavesOf)
-  const flagsOf = (command: Command): string[] => command.options.flatMap(({ long, hidden }) => (hidden ? [] : (long ?? [])))
-  // The page explains the options that all client commands have, and the flags of settings.
-  const shared = [...flagsOf(leaves.find(leaf => pathOf(leaf) === 'cluster describe')!), ...settingNames.map(flagName)]
-  const explained = new Set(shared).difference(new Set(['--config', '--store']))
-  const ownFlags = (command: Command): string[] => flagsOf(command).filter(flag => !explained.has(flag))
   return table(
-    ['Command', 'Purpose', 'Options'],
-    leaves.map(leaf => [code(pathOf(leaf)), leaf.summary() || leaf.description(), ownFlags(leaf).map(code).join(' ')]),
+    ['Command', 'Purpose'],
+    loaded.flatMap(leavesOf).map(leaf => [code(pathOf(leaf)), leaf.summary() || leaf.description()]),
   )
 }
 
