@@ -467,7 +467,8 @@ function* shareProgressOf({ groups, shares }: LagSources, only?: string): Genera
         member: null,
         lagIn: (log: Bounds) => deliveries.lag(log.highWatermark) - deliveries.lag(log.logStartOffset),
       }))
-      yield { groupId, topicId, use: 'unknown', members, changedMs: 0, partitions }
+      const changedMs = ofTopic.reduce((ms, one) => Math.max(ms, one.changedMs), 0)
+      yield { groupId, topicId, use: 'unknown', members, changedMs, partitions }
     }
   }
 }

@@ -34,6 +34,8 @@ export class SharePartition {
   /** Called when records may have become available. */
   readonly listeners = new Set<() => void>()
   readonly host: PartitionHost
+  /** When the state last changed, in Unix milliseconds. Only the coordinator sets it. */
+  changedMs = 0
   #timer: Timer | null = null
   #timerAtMs = Infinity
   readonly #counted: Counted = { size: 0 }

@@ -42,10 +42,12 @@ export type ShareKey = OutOf<typeof key>
 export interface StoredState {
   readonly startOffset: number
   readonly runs: readonly Run[]
+  /** Unix milliseconds. */
+  readonly changedMs: number
 }
 
 /** Encodes a state, or its deletion. Locked records are stored as they were before: a crash of the broker costs them no attempt. */
-export function stateRecord(of: ShareKey, runs: readonly Run[] | null, nowMs: number): RecordBytes {
+export function stateRecord(of: ShareKey, runs: readonly Run[] | null, changedMs: number): RecordBytes {
   if (runs === null) return { key: encodeKey(of), value: null }
   const stateBatches = []
   let complete = 0
@@ -57,7 +59,7 @@ export function stateRecord(of: ShareKey, runs: readonly Run[] | null, nowMs: nu
     stateBatches.push({ firstOffset: first, lastOffset: end - 1, deliveryState, deliveryCount })
   }
   const fields = { startOffset: runs[0]!.first, deliveryCompleteCount: Math.min(complete, INT32_MAX), stateBatches }
-  return { key: encodeKey(of), value: encodeValue(0, { ...fields, createTimestamp: nowMs, writeTimestamp: nowMs }) }
+  return { key: encodeKey(of), value: encodeValue(0, { ...fields, createTimestamp: changedMs, writeTimestamp: changedMs }) }
 }
 
 /**
@@ -69,7 +71,7 @@ export function decodeStateRecord(record: RecordBytes): { readonly key: ShareKey
   const reader = new Reader(record.key, DECODE_BUDGET_BYTES)
   if (reader.int16() !== SNAPSHOT) throw new ProtocolError('a record of __share_group_state is no snapshot')
   if (record.value === null) return { key: decodeKey(reader), state: null }
-  const { startOffset, stateBatches } = decodeValue(record.value)
+  const { startOffset, stateBatches, writeTimestamp } = decodeValue(record.value)
   let end = startOffset
   const runs = stateBatches.map(({ firstOffset: first, lastOffset, deliveryState, deliveryCount }): Run => {
     if (first < end || lastOffset < first) throw new ProtocolError('the offsets of a share partition do not ascend')
@@ -77,7 +79,7 @@ export function decodeStateRecord(record: RecordBytes): { readonly key: ShareKey
     if (deliveryState === ARCHIVING) return { ...available({ first, end }, deliveryCount), archiving: 'unknown' }
     return deliveryState === AVAILABLE ? available({ first, end }, deliveryCount) : done({ first, end })
   })
-  return { key: decodeKey(reader), state: { startOffset, runs } }
+  return { key: decodeKey(reader), state: { startOffset, runs, changedMs: writeTimestamp } }
 }
 
 /** Returns the key of a partition in the maps of one group. */

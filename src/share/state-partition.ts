@@ -66,6 +66,7 @@ export class ShareStatePartition {
       limitsOf,
       durable: () => this.durable(),
       store: partition => {
+        partition.changedMs = env.clock.now()
         this.#writer.store(partition)
         this.#reportArchiving(partition)
       },
@@ -94,7 +95,7 @@ export class ShareStatePartition {
       return true
     }
     if (this.#isClosed || !this.#options.size.admits(1, this.#options.ownerOf?.(key.groupId))) return false
-    const partition = this.#add(key, { startOffset, runs: [] })
+    const partition = this.#add(key, { startOffset, runs: [], changedMs: this.#options.env.clock.now() })
     // After a crash, a start offset that was not durable would be chosen anew, perhaps behind records that are not acknowledged.
     partition.pause()
     this.#writer.store(partition)
@@ -176,8 +177,9 @@ export class ShareStatePartition {
     if (partition.deliveries.archiving.length > 0) this.#options.onArchiving(partition)
   }
 
-  #add(key: ShareKey, { startOffset, runs }: StoredState): SharePartition {
+  #add(key: ShareKey, { startOffset, runs, changedMs }: StoredState): SharePartition {
     const partition = new SharePartition(key, new Deliveries(startOffset, runs, this.#options.observe), this.#host)
+    partition.changedMs = changedMs
     this.#groups.getOrInsertComputed(key.groupId, () => new Map()).set(placeKey(key.topicId, key.partition), partition)
     this.#count++
     return partition
@@ -198,12 +200,11 @@ export class ShareStatePartition {
     this.#recordsSinceSnapshot += newRecords
     if (!this.#snapshots.isDue(this.#recordsSinceSnapshot, () => this.#count)) return
     this.#recordsSinceSnapshot = 0
-    const nowMs = this.#options.env.clock.now()
     const records = Array.from(
       this,
-      ({ key, deliveries: { runs } }) =>
+      ({ key, deliveries: { runs }, changedMs }) =>
         () =>
-          stateRecord(key, runs, nowMs),
+          stateRecord(key, runs, changedMs),
     )
     this.#snapshots.take(this.#log.endOffset, records, async () => (await this.durable()) === KafkaError.NONE)
   }

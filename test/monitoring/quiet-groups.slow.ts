@@ -6,10 +6,12 @@ import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
 import { SyncGroup } from '../../protocol/messages/14-sync-group.ts'
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
+import { AlterShareGroupOffsets } from '../../protocol/messages/91-alter-share-group-offsets.ts'
 import { encodeAssignment } from '../../src/groups/classic/consumer-protocol.ts'
 import { httpClient } from '../../src/contract/http-client.ts'
 import { batchOf, produceOk } from '../api/support.ts'
 import { bayou } from '../cli/support.ts'
+import { ShareConsumer } from '../share/consumer.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 
@@ -274,4 +276,21 @@ test('records that a restarted consumer may have skipped in a partition without 
   aheadMs += 600_000
   const { records, cause, seconds } = await shown(groupId, name)
   assert.deepEqual([records, cause, seconds], ['2', undefined, '0'])
+})
+
+test('a share group that was never measured with a member is reported until it has been idle for a week', async () => {
+  const topic = { name: 'jobs', id: await cluster.createTopic('jobs', broker) }
+  await write('jobs')
+  const member = await new ShareConsumer(client, 'workers', topic).join()
+  await member.heartbeat(-1)
+  const topics = [{ topicName: 'jobs', partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+  await eventually('a start offset', async () => {
+    const { errorCode, responses } = await client.send(AlterShareGroupOffsets, 0, { groupId: 'workers', topics })
+    return errorCode === 0 && responses[0]!.partitions[0]!.errorCode === 0
+  })
+  await shown('workers', 'jobs')
+  aheadMs += 600_000
+  assert.partialDeepStrictEqual(await shown('workers', 'jobs'), { cause: 'no-member', severity: 'info' })
+  aheadMs += 7 * DAY_MS
+  assert.equal((await shown('workers', 'jobs')).severity, undefined)
 })

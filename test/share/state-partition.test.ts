@@ -68,6 +68,22 @@ test('a snapshot and the log behind it restore the state, without what was delet
   })
 })
 
+test('the time of the last change outlives a load and a snapshot', async () => {
+  const { env, saved, open } = stage()
+  const statePartition = await open()
+  const timesOf = (loaded: ShareStatePartition) => [0, 1].map(at => [...loaded].find(({ key }) => key.partition === at)!.changedMs)
+  const firstMs = env.clock.now()
+  for (const partition of [0, 1]) statePartition.startAt(keyOf(partition), 0)
+  await env.advance(60_000)
+  statePartition.startAt(keyOf(1), 5)
+  await env.advance(60_000)
+  assert.deepEqual(timesOf(await open()), [firstMs, firstMs + 60_000])
+  for (let partition = 2; partition < 2500; partition++) statePartition.startAt(keyOf(partition), 0)
+  await env.advance(100)
+  assert.equal(saved.length, 1)
+  assert.deepEqual(timesOf(await open()), [firstMs, firstMs + 60_000])
+})
+
 test('share partitions and sessions are limited, and give their space back', async () => {
   const statePartition = await stage(100).open()
   assert.deepEqual([statePartition.startAt(keyOf(0), 0), statePartition.startAt(keyOf(1), 0)], [true, false])
