@@ -1,10 +1,11 @@
 /**
- * Builds the layers between a broker and its stores. From the top: the watch for silence, the routing of lanes, the retries, and the meter,
- * which so sees every try.
+ * Builds the layers between a broker and its stores. From the top: the watch for silence, the copies of slow reads, the routing of lanes,
+ * the retries, and the meter, which so sees every try.
  */
 import type { Env } from '../../storage/env.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import type { ServerSigns } from '../../storage/objects/bucket/server-signs.ts'
+import { HedgedStore } from '../../storage/objects/hedged-store.ts'
 import { metered } from '../../storage/objects/metered-store.ts'
 import type { StoreCause, StoreObservation } from '../../storage/objects/metered-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -30,6 +31,8 @@ export interface StoreStack {
   /** Takes every key, and counts a request under the cause that its key suggests. */
   readonly store: WatchedStore
   readonly lanes: LaneStores
+  /** Null unless the main store is a bucket. */
+  readonly hedged: HedgedStore | null
   readonly budget: WriteBudget | undefined
   /** Whether the main store or a lane store is known to lock its keys (`ServerSigns.locksKeys`). */
   readonly locksKeys: () => boolean
@@ -55,7 +58,8 @@ export function openStoreStack({ config, env, metrics, store: main, providers = 
     }
     return metered(one, env.clock, observe)
   })
-  const store = new WatchedStore(lanes, env.clock, () => lanes.own?.silentMs ?? 0)
+  const hedged = bucketOf(main) === null ? null : new HedgedStore(lanes, env.clock)
+  const store = new WatchedStore(hedged ?? lanes, env.clock, () => lanes.own?.silentMs ?? 0)
   const locksKeys = (): boolean => signs.values().some(one => one.locksKeys)
-  return { store, lanes, budget, locksKeys, tablesFor: cause => store.over(metered(main, env.clock, observe, cause)) }
+  return { store, lanes, hedged, budget, locksKeys, tablesFor: cause => store.over(metered(main, env.clock, observe, cause)) }
 }

@@ -39,6 +39,8 @@ const EXPECTED_MS = 1500
 
 export class CrashWatcher {
   readonly lifelines: Lifelines
+  /** Monotonic time at which a lifeline last ended unannounced. */
+  lostAtMs = -Infinity
   readonly #deps: CrashWatcherConfig
   /** A token for each running `#judge` call, by suspect. A call whose token was removed ends without a verdict. */
   readonly #trials = new Map<Incarnation, symbol>()
@@ -56,7 +58,8 @@ export class CrashWatcher {
   }
 
   #onLoss(peer: Incarnation): void {
-    const { journal, incarnation } = this.#deps
+    const { env, journal, incarnation } = this.#deps
+    this.lostAtMs = env.clock.monotonic()
     if (!this.#answered.includes(peer)) void this.#answer()
     const gone = listeningPeers(journal.state, incarnation).filter(one => this.lifelines.isGone(one.incarnation))
     for (const suspect of gone) {

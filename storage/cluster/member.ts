@@ -176,6 +176,11 @@ export class ClusterMember {
     return this.#parts?.crashes.lifelines.intactCount ?? 0
   }
 
+  /** The time since a peer last seemed to crash; Infinity if none has. */
+  get sinceLossMs(): number {
+    return this.#deps.env.clock.monotonic() - (this.#parts?.crashes.lostAtMs ?? -Infinity)
+  }
+
   /** The peers that seem to have crashed just now. Each promise resolves when its peer is fenced, or when that is no longer expected. */
   get expectedFences(): ReadonlyMap<Incarnation, Promise<void>> {
     return this.#parts?.crashes.expected ?? new Map()
