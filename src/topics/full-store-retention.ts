@@ -1,12 +1,13 @@
 /**
  * Applies a shorter retention in a store that is full (docs/internals/adr/0011-what-stays.md). Such a store takes no journal
- * entry and no Delta commit, so the expired files are deleted first. The usual retention check later removes them from the table.
+ * entry and no Delta commit, so the expired files are deleted first. Their leader then removes them from the table.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
 import { loadTable, readLogBytes, withoutColumnStats } from '../../storage/delta/load.ts'
 import { isTableOf } from '../../storage/delta/schema.ts'
+import type { TableFile } from '../../storage/delta/snapshot.ts'
 import type { Env } from '../../storage/env.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { isMirror } from '../../storage/journal/links.ts'
@@ -16,6 +17,7 @@ import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { isOwnDataFile, lanesPrefix } from '../../storage/paths.ts'
 import { lossBetween, retentionLimits } from '../../storage/retention-rule.ts'
+import type { RetentionRule } from '../../storage/retention-rule.ts'
 import { atOnce } from '../../storage/tasks/at-once.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -40,6 +42,16 @@ export interface FullStoreParts {
 const DELETIONS_AT_ONCE = 16
 /** How long a request waits for its journal entry once the files are deleted. */
 const RECORD_WAIT_MS = 5000
+/** How long it then waits for the leader to remove them from the table, and the interval between its reads of the table. */
+const TABLE_WAIT_MS = 10_000
+const TABLE_POLL_MS = 500
+
+interface Files {
+  /** The table still has these. A file of several partitions has a slice for each. */
+  readonly expired: readonly TableFile[]
+  /** The paths of files that merges and retention checks have removed. A vacuum would delete them only later. */
+  readonly removed: readonly string[]
+}
 
 /** A repeated request changes nothing, and counts too. Tools that send all configs also name the retention when they change another one. */
 export function shortens(altered: TopicRecord, before: TopicRecord, config: Config): boolean {
@@ -53,7 +65,8 @@ export function shortens(altered: TopicRecord, before: TopicRecord, config: Conf
  * tells whether it did. Returns null if the store is not full, or nothing has expired.
  *
  * If the retention `isShortened`, it also deletes the files that the table has removed, and old segments. Otherwise they stay,
- * because they may be the last copies of records that the user wants back.
+ * because they may be the last copies of records that the user wants back. Pins are ignored: they could keep producers waiting for hours,
+ * and a backup that misses a file takes a new cut.
  */
 export async function expireInFullStore(
   topic: TopicRecord,
@@ -61,26 +74,36 @@ export async function expireInFullStore(
   record: () => Promise<boolean>,
   parts: FullStoreParts,
 ): Promise<'recorded' | TopicError | null> {
-  const { store, env, log } = parts
+  const { store, config, env, log } = parts
+  const nowMs = env.clock.now()
+  // A full store may have kept a changed setting from the record of the topic, so only the topic's own limits count.
+  const rule = logConfigOfTopic({ ...topic, inherited: { ...topic.inherited, 'retention.ms': '-1', 'retention.bytes': '-1' } }, config)
+  if (!inherits(topic) || isMirror(topic) || retentionLimits(rule, nowMs) === null || !(await parts.isFull())) return null
+  const find = (): Promise<Files> => filesOf(topic, rule, nowMs, isShortened, parts)
+  const incomplete = topicError(
+    KafkaError.REQUEST_TIMED_OUT,
+    `The object store is full. The expired files of ${topic.name} are deleted, but the change is not complete yet. Repeat it until it succeeds.`,
+  )
   try {
-    const keys = await expiredKeys(topic, isShortened, parts)
-    if (keys.length === 0) return null
-    log.warn({ topic: topic.name, files: keys.length }, 'the store is full, so expired files are deleted before their table is changed')
+    let files = await find()
+    const paths = new Set([...files.expired.map(({ key }) => key), ...files.removed])
+    if (paths.size === 0) return null
+    log.warn({ topic: topic.name, files: paths.size }, 'the store is full, so expired files are deleted before their table is changed')
     const unrecorded = (err?: unknown): false => {
       log.error({ topic: topic.name, err }, 'the shorter retention of a topic was not recorded: set it again')
       return false
     }
     const recorded = record().then(isRecorded => isRecorded || unrecorded(), unrecorded)
-    await atOnce(DELETIONS_AT_ONCE, keys, async key => {
-      await bucketOf(store)?.deleteVersions(key)
-      await store.delete([key])
-    })
+    await deleteWithVersions(store, topic, paths)
     if (isShortened) await deleteOldSegments(store)
-    if ((await withTimeout(env.clock, RECORD_WAIT_MS, recorded)) === true) return 'recorded'
-    return topicError(
-      KafkaError.REQUEST_TIMED_OUT,
-      `The object store is full. The expired files of ${topic.name} are deleted, but the change is not recorded yet. Repeat it until it succeeds.`,
-    )
+    if ((await withTimeout(env.clock, RECORD_WAIT_MS, recorded)) !== true) return incomplete
+    // While the table has the files, a merge that has them in memory can write their records into the space that was freed.
+    const lasts = new Map(files.expired.toSorted((a, b) => a.last - b.last).map(({ partition, last }) => [partition, last]))
+    const isPending = (): boolean => isShortened && files.expired.some(({ partition, first }) => first <= (lasts.get(partition) ?? -1))
+    for (const endMs = env.clock.monotonic() + TABLE_WAIT_MS; isPending() && env.clock.monotonic() < endMs; files = await find())
+      await env.clock.sleep(TABLE_POLL_MS)
+    await deleteWithVersions(store, topic, new Set(files.removed).difference(paths))
+    return isPending() ? incomplete : 'recorded'
   } catch (error) {
     if (!(error instanceof StoreError || error instanceof DeltaError)) throw error
     if (error instanceof DeltaError && error.kind === 'missing') return null
@@ -89,25 +112,30 @@ export async function expireInFullStore(
   }
 }
 
-async function expiredKeys(
-  topic: TopicRecord,
-  isShortened: boolean,
-  { store, checkpoints, config, env: { clock }, isFull }: FullStoreParts,
-): Promise<string[]> {
-  // A full store may have kept a changed setting from the record of the topic, so only the topic's own limits count.
-  const rule = logConfigOfTopic({ ...topic, inherited: { ...topic.inherited, 'retention.ms': '-1', 'retention.bytes': '-1' } }, config)
-  if (!inherits(topic) || isMirror(topic) || retentionLimits(rule, clock.now()) === null || !(await isFull())) return []
-  const { location } = topic
-  const { snapshot, checkpointVersion } = await loadTable(store, clock, location, checkpoints, withoutColumnStats)
-  if (!isTableOf(snapshot.metadata, topic.id) || snapshot.misleadsReaders) return []
-  const expired = expiredFiles(snapshot, rule, clock.now()).map(({ key }) => `${location}/${key}`)
-  if (!isShortened) return expired
-  // Merges and earlier retention checks have removed files that a vacuum would delete only later.
+async function filesOf(
+  { id, location }: TopicRecord,
+  rule: RetentionRule,
+  nowMs: number,
+  withRemoved: boolean,
+  { store, checkpoints, env }: FullStoreParts,
+): Promise<Files> {
+  const { snapshot, checkpointVersion } = await loadTable(store, env.clock, location, checkpoints, withoutColumnStats)
+  if (!isTableOf(snapshot.metadata, id) || snapshot.misleadsReaders) return { expired: [], removed: [] }
+  const expired = expiredFiles(snapshot, rule, nowMs).flatMap(file => (file.isShared ? snapshot.slicesOf(file) : [file]))
+  if (!withRemoved) return { expired, removed: [] }
   const log = await readLogBytes(store, location, checkpointVersion, snapshot.version, checkpoints)
-  const answer = await checkpoints.run({ kind: 'expired', log, removedBeforeMs: clock.now() })
+  const answer = await checkpoints.run({ kind: 'expired', log, removedBeforeMs: Infinity })
   const removed =
     answer.kind === 'expired' ? answer.paths.filter(path => isOwnDataFile(path) && snapshot.fileByKey(path) === undefined) : []
-  return [...expired, ...removed.map(path => `${location}/${path}`)]
+  return { expired, removed }
+}
+
+async function deleteWithVersions(store: ObjectStore, { location }: TopicRecord, paths: ReadonlySet<string>): Promise<void> {
+  await atOnce(DELETIONS_AT_ONCE, [...paths], async path => {
+    const key = `${location}/${path}`
+    await bucketOf(store)?.deleteVersions(key)
+    await store.delete([key])
+  })
 }
 
 /** A versioned bucket keeps each record once more in a deleted segment, which may take more space than the tables. Throws StoreError. */

@@ -122,6 +122,7 @@ export class StorageEngine implements PartitionHost {
   readonly #transfers: Transfers
   readonly #settlement: Settlement
   readonly #erasedLanes: ErasedLanes
+  readonly #retention: Retention
   /** Serializes the tasks on lane checkpoints. */
   readonly #upkeep = new Serial()
 
@@ -220,6 +221,11 @@ export class StorageEngine implements PartitionHost {
         { lane, endSeq: this.#writer.committedSeq, skips: skipsOf(deps.journal.state, lane) },
       ],
     }))
+    this.#retention = new Retention({
+      maintenance: services.maintenance,
+      observer,
+      deleteRecords: (...args) => this.deleteRecords(...args, true),
+    })
     this.#shards = new OpenShards(services, {
       epochOf: bundle => this.bundles.epochOf(bundle),
       bundles: () => this.bundles.ids(),
@@ -531,7 +537,7 @@ export class StorageEngine implements PartitionHost {
   // ---- loops ------------------------------------------------------------------------------------------------------------------
 
   #startLoops(): void {
-    const { options, observer } = this.#deps
+    const { options } = this.#deps
     const services = this.#services
     const restAfter = (tookMs: number): number => Math.min(CHECKPOINT_RESTS * tookMs, CHECKPOINT_REST_MAX_MS)
     every(services, options.checkpointIntervalMs, () => this.checkpoint(), restAfter)
@@ -539,12 +545,12 @@ export class StorageEngine implements PartitionHost {
     this.#deps.journal.watch(() => this.#erasedLanes.sync())
     this.#erasedLanes.sync()
     this.#startDuties()
-    const retention = new Retention({
-      maintenance: services.maintenance,
-      observer,
-      deleteRecords: (...args) => this.deleteRecords(...args, true),
-    })
-    startTableChecks(services, options, () => this.#flushing(), retention)
+    startTableChecks(services, options, () => this.#flushing(), this.#retention)
+  }
+
+  /** Applies the retention of all topics now, rather than at the next periodic check. */
+  checkRetention(): void {
+    this.#scope.spawn(() => this.#retention.check(this.#flushing()))
   }
 
   #startDuties(): void {

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { globSync, statSync } from 'node:fs'
 import { mkdtemp, rm, statfs, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,7 +17,7 @@ import type { TestTopic } from '../api/support.ts'
 import { bayou } from '../cli/support.ts'
 import { READS_ONLY, eventually, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
-import { fillByProducing, largeBatch } from '../support/filling.ts'
+import { LARGE_VALUE_BYTES, fillByProducing, largeBatch } from '../support/filling.ts'
 import { RawClient } from '../support/raw-client.ts'
 
 const MEBIBYTES = 40
@@ -126,36 +127,51 @@ test('a read-only disk: the broker starts, is read, and goes on when it can be w
   assert.equal(await broker.stop(), 0)
 })
 
-for (const [remedy, topicAfter, todo] of [
-  [
-    'topics alter logs --config retention.ms=1',
-    'logs',
-    'on a busy machine, it sometimes frees less than half of the disk; the cause is not known',
-  ],
-  ['topics delete logs --purge', 'orders', false],
-] as const) {
-  test(
-    `a disk that producers have filled takes records again after ${remedy}, also through a broker that leads nothing`,
-    { todo },
-    async t => {
-      const disk = await smallDisk(t)
-      if (disk === null) return
-      const args = ['--table-flush-interval-ms', '200', '--auto-leader-rebalance-enable', 'false']
-      const leader = await startTestBroker({ store: join(disk, 'data'), args })
-      t.after(() => leader.kill())
-      const client = await RawClient.connect(leader.address)
-      t.after(() => client.close())
-      for (const name of ['logs', 'orders']) await createTopic(client, { name })
-      const other = await startTestBroker({ store: join(disk, 'data'), args: [...args, '--node-id', '1'] })
-      t.after(() => other.kill())
-
-      await fillByProducing(leader, 'logs')
-      await eventually(
-        remedy,
-        async () => (await bayou({ BAYOU_BROKER: other.address, BAYOU_URL: other.http }, `${remedy} --yes`)).code === 0,
-      )
-      await eventually('the space', async () => (await statfs(disk)).bavail * (await statfs(disk)).bsize > (MEBIBYTES / 2) * 2 ** 20)
-      await eventually('a batch', async () => (await produce(client, { name: topicAfter }, largeBatch())).errorCode === 0)
-    },
-  )
+/** Producers have filled the disk through the topic `logs`. Commands go to a broker that leads nothing, and so has had no write refused. */
+async function filledByProducers(t: TestContext, disk: string) {
+  const args = ['--table-flush-interval-ms', '200', '--auto-leader-rebalance-enable', 'false']
+  const leader = await startTestBroker({ store: join(disk, 'data'), args })
+  t.after(() => leader.kill())
+  const client = await RawClient.connect(leader.address)
+  t.after(() => client.close())
+  for (const name of ['logs', 'orders']) await createTopic(client, { name })
+  const other = await startTestBroker({ store: join(disk, 'data'), args: [...args, '--node-id', '1'] })
+  t.after(() => other.kill())
+  await fillByProducing(leader, 'logs')
+  return {
+    leader,
+    repeat: (command: string) =>
+      eventually(command, async () => (await bayou({ BAYOU_BROKER: other.address, BAYOU_URL: other.http }, `${command} --yes`)).code === 0),
+    takesBatch: (name: string) => eventually('a batch', async () => (await produce(client, { name }, largeBatch())).errorCode === 0),
+  }
 }
+
+test('a disk that producers have filled takes records again after a shorter retention, and has none of the expired ones', async t => {
+  const disk = await smallDisk(t)
+  if (disk === null) return
+  const { leader, repeat, takesBatch } = await filledByProducers(t, disk)
+  type Offsets = Record<'logStartOffset' | 'flushedOffset' | 'highWatermark', number>
+  const offsets = async () => ((await (await fetch(`${leader.http}/v1/topics/logs`)).json()) as { partitions: Offsets[] }).partitions[0]!
+  const { flushedOffset } = await offsets()
+  await repeat('topics alter logs --config retention.ms=1')
+
+  // How much of the disk the write-ahead log has, and how many of its records are not flushed, depends on the speed of the machine.
+  const folder = join(disk, 'data', 'topics', 'logs', 'data')
+  const sizes = globSync('*.parquet', { cwd: folder }).map(name => statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0)
+  const { logStartOffset, highWatermark } = await offsets()
+  assert.ok(flushedOffset > 0 && logStartOffset >= flushedOffset, `the log starts at ${logStartOffset}, and ${flushedOffset} had expired`)
+  const bytes = sizes.reduce((sum, size) => sum + size, 0)
+  assert.ok(bytes <= (highWatermark - flushedOffset) * LARGE_VALUE_BYTES, `${bytes} bytes for ${highWatermark - flushedOffset} records`)
+  await takesBatch('logs')
+  await eventually('a flush', async () => (await offsets()).flushedOffset > highWatermark)
+  assert.notDeepEqual(globSync('*.parquet', { cwd: folder }), [])
+})
+
+test('a disk that producers have filled takes records again after a purge', async t => {
+  const disk = await smallDisk(t)
+  if (disk === null) return
+  const { repeat, takesBatch } = await filledByProducers(t, disk)
+  await repeat('topics delete logs --purge')
+  await eventually('the space', async () => (await statfs(disk)).bavail * (await statfs(disk)).bsize > (MEBIBYTES / 2) * 2 ** 20)
+  await takesBatch('orders')
+})

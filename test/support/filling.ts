@@ -6,9 +6,11 @@ import { eventually } from './broker.ts'
 import type { TestBroker } from './broker.ts'
 import { RawClient } from './raw-client.ts'
 
+export const LARGE_VALUE_BYTES = 4000
+
 /** 800 kB that compress little. */
 export function largeBatch(): Uint8Array {
-  return batchOf(Array.from({ length: 200 }, () => randomBytes(3000).toString('base64')))
+  return batchOf(Array.from({ length: 200 }, () => randomBytes((LARGE_VALUE_BYTES * 3) / 4).toString('base64')))
 }
 
 /** Sends each batch when the one before is in the table, until the broker reports that the store is full. */

@@ -5,25 +5,41 @@ import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
 import { AlterConfigs } from '../../protocol/messages/33-alter-configs.ts'
+import { transactionLogOf } from '../../src/backup/transaction-log.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { growthPerDay } from '../../src/topics/growth.ts'
+import { createBackup } from '../../storage/backup/create.ts'
+import { BackupTarget } from '../../storage/backup/target.ts'
 import { Journal } from '../../storage/journal/journal.ts'
+import { bodyBytes } from '../../storage/objects/keys.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { PutOutcome } from '../../storage/objects/object-store.ts'
 import { alterTopic, batchOf, produceOk, readFrom } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
+import { FaultyStore } from '../support/faulty-store.ts'
+import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
+import type { RawClient } from '../support/raw-client.ts'
 
 type Flags = Record<string, string>
 
 const DAY_MS = 86_400_000
+const LARGE_FILE_BYTES = 100_000
+const rareChecks = { '--log-retention-check-interval-ms': String(DAY_MS) }
 
 /** While it is full, it refuses all writes. The deletion of a data file ends that. */
 class FillingStore extends MemoryStore {
   isFull = false
+  /** Large data files are written only after that. */
+  readonly freed = Promise.withResolvers<void>()
+  hasWaitingFile = false
 
   override async put(key: string, body: readonly Uint8Array[]): Promise<void> {
+    if (key.includes('/data/') && bodyBytes(body) > LARGE_FILE_BYTES) {
+      this.hasWaitingFile = true
+      await this.freed.promise
+    }
     this.#assertSpace()
     await super.put(key, body)
   }
@@ -35,7 +51,9 @@ class FillingStore extends MemoryStore {
 
   override async delete(keys: readonly string[]): Promise<void> {
     await super.delete(keys)
-    if (keys.some(key => key.includes('/data/'))) this.isFull = false
+    if (!keys.some(key => key.includes('/data/'))) return
+    this.isFull = false
+    this.freed.resolve()
   }
 
   #assertSpace(): void {
@@ -46,7 +64,7 @@ class FillingStore extends MemoryStore {
 async function scene(t: TestContext, flags: Flags = {}) {
   const store = new FillingStore()
   const cluster = await TestCluster.start(0, { store, flags: { '--log-retention-check-interval-ms': '200' } })
-  t.after(() => ((store.isFull = false), cluster.stop()))
+  t.after(() => ((store.isFull = false), store.freed.resolve(), cluster.stop()))
   let broker = await cluster.add(0, flags)
   const topic = (name: string) => broker.services.topics.byName(name)!
   const shard = async (name: string) => (await cluster.leaderOf(topic(name).id)).engine.shardOf(topic(name).id, 0)!
@@ -85,6 +103,16 @@ async function scene(t: TestContext, flags: Flags = {}) {
       assert.equal((await shard(name)).config.retention?.ms, ms)
     },
   }
+}
+
+/** Repeats the change until it succeeds, as the manual says. */
+function shorten(client: RawClient, name: string): Promise<boolean> {
+  return eventually('the change', () =>
+    alterTopic(client, { name }, 'retention.ms', '1').then(
+      () => true,
+      () => false,
+    ),
+  )
 }
 
 test('a new topic has one partition and keeps its records', async t => {
@@ -156,15 +184,7 @@ test('a shorter retention frees a full store, and no other change deletes anythi
   await assert.rejects(alterTopic(client, { name: 't' }, 'retention.ms', String(DAY_MS)), /The object store is full/)
   assert.equal(await files('t'), before)
 
-  await eventually(
-    'the change',
-    () =>
-      alterTopic(client, { name: 't' }, 'retention.ms', '1').then(
-        () => true,
-        () => false,
-      ),
-    30_000,
-  )
+  await shorten(client, 't')
   assert.deepEqual([await files('t'), await files('other'), topic('t').configs['retention.ms']], [0, 1, '1'])
   const { table, logs } = await shard('t')
   await eventually('the table without the files', () => logs[0]!.logStartOffset === 2 && table.snapshot.bytes === 0, 30_000)
@@ -203,4 +223,40 @@ test('on a full store, only a shorter retention deletes the files that a table k
     ),
   )
   assert.equal(await files(), 0)
+})
+
+test('a merge does not write expired records into the space that a shorter retention has freed', async t => {
+  const { store, create, shard, topic, connect } = await scene(t, rareChecks)
+  await create('busy', { 'bayou.table.flush.interval.ms': '10' })
+  const [client, led] = [await connect(), await shard('busy')]
+  while (!store.hasWaitingFile) {
+    await produceOk(client, { name: 'busy' }, batchOf([{ value: randomBytes(10_000) }]))
+    await eventually('a flush', () => led.logs[0]!.flushedOffset === led.logs[0]!.highWatermark)
+  }
+  store.isFull = true
+  await shorten(client, 'busy')
+  await led.maintenance.runPass()
+  assert.deepEqual([await store.list(`${topic('busy').location}/data/`), led.table.snapshot.bytes], [[], 0])
+})
+
+test('a running backup does not keep a store full, and is complete', async t => {
+  const { store, create, write, topic, connect } = await scene(t, rareChecks)
+  await create('other')
+  for (const name of ['t', 'other']) await write(name)
+  const folder = `${topic('t').location}/data/`
+  const source = new FaultyStore(store, realEnv)
+  let freeing: Promise<unknown> | undefined
+  source.get = async (key, bytesMax) => {
+    if (key.startsWith(folder)) await (freeing ??= connect().then(client => ((store.isFull = true), shorten(client, 't'))))
+    return await store.get(key, bytesMax)
+  }
+  const journal = await Journal.open(store, realEnv, { isReadOnly: true })
+  t.after(() => journal.close())
+  const owner = { clusterId: journal.state.clusterId!, store: store.url, wasAt: () => assert.fail() }
+  const { lossWarning, topics } = await createBackup(
+    { store: source, env: realEnv, journal, checkpoints: new InlineCheckpointEngine(), transactions: transactionLogOf(store) },
+    await BackupTarget.open(new MemoryStore(), realEnv, owner),
+    { keepMs: null, isFull: false, onProgress: () => {}, warn: assert.fail },
+  )
+  assert.deepEqual([freeing !== undefined, await store.list(folder), lossWarning, topics], [true, [], null, 2])
 })

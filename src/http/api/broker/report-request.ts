@@ -7,7 +7,8 @@ import { unanswered } from '../../../peers/peer-connection.ts'
 import type { Peers } from '../../../peers/peers.ts'
 import type { StatusReport } from './status.ts'
 
-const STATUS_TIMEOUT_MS = 1000
+/** A broker whose store is full is busy with retries, and without its answer no space is freed. */
+const STATUS_TIMEOUT_MS = 5000
 
 export const AskReport = defineApi({
   key: 1010,
