@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { kafkaString, offset, partition, time, topicName } from './route.ts'
 import type { Routes } from './route.ts'
+import { createdTopic } from './topics.ts'
 
 const version = z.int().min(0)
 
@@ -201,13 +202,6 @@ export const tableRoutes = {
       timestamp: kafkaString.optional().describe('Same as the topic config bayou.attach.timestamp.'),
       from: kafkaString.optional().describe('Same as the topic config bayou.attach.from.'),
     }),
-    output: z.object({
-      name: z.string(),
-      partitions: z.int(),
-      warnings: z
-        .array(z.string())
-        .optional()
-        .describe('Warnings about settings that do not apply to an attached topic, such as retention or catalog.topics.'),
-    }),
+    output: createdTopic,
   },
 } as const satisfies Routes

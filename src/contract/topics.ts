@@ -59,6 +59,15 @@ export const configChanges = configValues(kafkaString.nullable()).describe(
 const topic = z.strictObject({ topic: topicName })
 const someTopics = z.strictObject({ topics: z.array(topicName).max(1000) })
 
+export const createdTopic = z.object({
+  name: z.string(),
+  partitions: z.int(),
+  warnings: z
+    .array(z.string())
+    .optional()
+    .describe('Warnings about settings that do not apply to an attached topic, such as retention or catalog.topics.'),
+})
+
 export const topicRoutes = {
   'GET /topics': {
     id: 'listTopics',
@@ -84,14 +93,7 @@ export const topicRoutes = {
       configs: configValues(kafkaString).default({}),
       validateOnly: z.boolean().default(false),
     }),
-    output: z.object({
-      name: z.string(),
-      partitions: z.int(),
-      warnings: z
-        .array(z.string())
-        .optional()
-        .describe('Warnings about settings that do not apply to an attached topic, such as retention or catalog.topics.'),
-    }),
+    output: createdTopic,
   },
   'GET /topics/:topic': {
     id: 'describeTopic',

@@ -80,7 +80,10 @@ async function* checkContent(
 ): AsyncGenerator<Finding[], void> {
   const { files, checkPlans } = options
   const journal = await openJournal(store, env)
-  if (!(journal instanceof Journal)) return yield [journal, ...checkReplication(store)]
+  if (!(journal instanceof Journal)) {
+    yield [journal, ...checkReplication(store)]
+    return
+  }
   try {
     const { state } = journal
     const message = `The journal can be read. Topics: ${[...state.topics.values()].filter(({ internal }) => !internal).length}.`
