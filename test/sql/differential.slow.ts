@@ -135,17 +135,17 @@ const timeOf = (value: unknown): number => Date.parse(String(value).replace(/ (.
 const reduced = (values: number[], reduce: (a: number, b: number) => number) => (values.length === 0 ? null : values.reduce(reduce))
 const sum = (values: number[]) => reduced(values, (a, b) => a + b)
 
-/** A number is the same in quotes, and a struct has NULL for the members that an object lacks. */
+/** A number is the same in quotes, and a struct has NULL for the members that an object lacks. A column takes `[]` and `{}` for each other. */
 function canonical(value: unknown): string {
   if (typeof value === 'string' && /^[{[]|^(true|false)$/.test(value)) return canonical(JSON.parse(value))
-  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`
+  if (Array.isArray(value) && value.length > 0) return `[${value.map(canonical).join()}]`
   if (typeof value === 'object' && value !== null) return `{${value.a == null ? '' : canonical(value.a)}}`
   return Number.isNaN(numberOf(value)) ? String(value) : numberOf(value).toPrecision(12)
 }
 
 /** A column of text has each number as it was written, so `4` and `4e0` are two groups, as they are in DuckDB's `read_json`. */
 function withJoinedTexts(counts: unknown[][]): unknown[][] {
-  const groups = Map.groupBy(counts, row => (typeof row[0] === 'string' ? canonical(row[0]) : row))
+  const groups = Map.groupBy(counts, row => (typeof row[0] === 'string' || canonical(row[0]) === '{}' ? canonical(row[0]) : row))
   return Array.from(groups.values(), same => [same[0][0], sum(same.map(([, count]) => Number(count)))])
 }
 

@@ -46,8 +46,20 @@ export type ValueGap = RowGap & { readonly isInValue?: true }
 /** More than DuckDB evaluates at once. */
 const FIRST_ROWS = 2100
 const GUESSES_MAX = 64
+/** The most names that a pattern searches for. */
+const NAMES_MAX = 20
 const text = `decode(${bytesColumn}, 'replace')`
 const isObject = `${pickedMembers}(${bytesColumn}, '[]') IS NOT NULL`
+
+/**
+ * Returns a SQL condition for the rows in which a field with one of these names may be empty, and have no column. A typed row has such a
+ * value as `otherwise` in its template (`json-forms/form.ts`).
+ */
+function emptyRowsOf(names: readonly string[]): string {
+  const keys = new Set(names.map(name => name.replace(/[^a-z\d]+/gi, '.*?')))
+  const inTemplate = `(?i)(${keys.size > NAMES_MAX ? '' : [...keys].join('|')})[^,]*,"otherwise":"[[{]`
+  return `coalesce(regexp_matches(${templateAlias}, ${literal(inTemplate)}), regexp_matches(${text}, '\\[\\s*]|{\\s*}'), false)`
+}
 
 /** The types that statements have found on topics of bytes, so that a repeated one reads each message once. The oldest come first. */
 const guesses = new Map<string, ParsedFields>()
@@ -68,8 +80,11 @@ export class MessageFields {
   #parsed: (ParsedFields & { readonly extent: Extent }) | undefined
   /** The columns whose values the statement may need from the messages. */
   readonly #needed = new Map<string, ColumnPlace>()
+  /** SQL conditions for further rows that are decoded, from `emptyRowsOf`. */
+  readonly #emptyRows = new Set<string>()
   #columns: readonly Column[] | undefined
   #knownSources: FurtherColumns[] | undefined
+  #storedKeys: ReadonlySet<string> | undefined
 
   constructor(view: TopicView, lacking: LackingFiles, statement: Statement) {
     this.#view = view
@@ -179,15 +194,21 @@ export class MessageFields {
     const { job, names, services } = this.#statement
     const isShown = (name: string): boolean => !(this.storesBytes && this.isParsed({ names: [name] }))
     const opened = this.#opened
-    const items = opened.length === 0 ? '*' : `* REPLACE (coalesce(${bytesColumn}, encode(${messageOf(opened)})) AS ${bytesColumn})`
-    const from = `(SELECT ${items} FROM ${this.#view.rows} WHERE (${this.lacking.ofAnyField ?? 'false'} AND ${templateAlias} IS NULL) OR ${hasValueIn(opened)})`
+    const isEmpty = ['false', ...this.#emptyRows].join(' OR ')
+    const messages = [
+      bytesColumn,
+      ...(this.#emptyRows.size > 0 ? [`CASE WHEN ${isEmpty} THEN "value" END`] : []),
+      ...(opened.length > 0 ? [`encode(${messageOf(opened)})`] : []),
+    ]
+    const isWanted = `(${this.lacking.ofAnyField ?? 'false'} AND ${templateAlias} IS NULL) OR ${hasValueIn(opened)} OR ${isEmpty}`
+    const from = `(SELECT * REPLACE (coalesce(${messages.join(', ')}) AS ${bytesColumn}) FROM ${this.#view.rows} WHERE ${isWanted})`
     const decoded = await decodedFieldsOf(job, this.#view, { ...rows, from, watched: [...this.#needed.values()] }, this.#metadata, services)
     this.#metadata = decoded.metadata
     // On a topic of bytes, a star has only the fields that the statement names.
-    const isWanted = ({ name, fields }: Column): boolean =>
+    const isNamed = ({ name, fields }: Column): boolean =>
       this.showsAllFields || !this.storesBytes || [name, fields[0]!].some(one => names.has(folded(one)))
     const all = columnsIn(decoded.columns, []).filter(({ name }) => isShown(name))
-    const wanted = new Set(all.filter(isWanted).map(({ key }) => key))
+    const wanted = new Set(all.filter(isNamed).map(({ key }) => key))
     this.#decoded = {
       ...decoded,
       columns: all.flatMap(({ key, field }) => (wanted.has(key) ? field : [])),
@@ -267,7 +288,8 @@ export class MessageFields {
     if (files === null && opened.length === 0) return gaps
     for (const place of places) this.#needed.set(keyOfFields(pathOf(place)), place)
     const decoded = this.#decoded !== undefined && hasDecoded(this.#decoded, first) ? this.#decoded : undefined
-    if (!this.readsAllFields || opened.length > 0) gaps.unshift(this.#undecodedGap(files ?? 'false', mayLack, decoded, opened))
+    if (!this.readsAllFields) gaps.unshift(...this.#emptyGaps(this.#namesWithoutColumn(field), mayLack, decoded))
+    if (!this.readsAllFields || opened.length > 0) gaps.unshift(this.#bytesGap(files ?? 'false', mayLack, decoded, opened))
     const advice = `${progress === null ? '' : 'JSON functions on decode(value) read it. '}${cureOf(this.#view)}`
     const miss = decoded?.missed.find(
       ({ field: missed, reason }) => isMissedBy(places, missed) || (missed === '*' && reason === 'name' && !isExact),
@@ -277,16 +299,17 @@ export class MessageFields {
     return [...gaps, ...this.#unreadGaps(decoded, isNull)]
   }
 
-  /** If whole rows are read, this is a gap of every field. `gapsOf` leaves it out, since DuckDB would take seconds to plan thousands. */
-  get gapOfAllFields(): RowGap | null {
+  /** If whole rows are read, these are gaps of every field. `gapsOf` leaves them out, since DuckDB would take seconds to plan thousands. */
+  get gapsOfAllFields(): RowGap[] {
     const files = this.readsAllFields ? this.lacking.ofAnyField : null
-    return files === null ? null : this.#undecodedGap(files, 'true', this.#decoded?.paths === null ? this.#decoded : undefined, [])
+    const decoded = this.#decoded?.paths === null ? this.#decoded : undefined
+    return files === null ? [] : [this.#bytesGap(files, 'true', decoded, []), ...this.#emptyGaps([''], 'true', decoded)]
   }
 
   /** Returns the gaps of a row whose fields without a column are read. */
   get gapsOfRow(): ValueGap[] {
-    const undecoded = this.gapOfAllFields
-    if (undecoded === null) return []
+    const undecoded = this.gapsOfAllFields
+    if (undecoded.length === 0) return []
     const decoded = this.#decoded?.paths === null ? this.#decoded : undefined
     const isOfRow = (missed: string): boolean => missed.split('.').length <= this.#view.roots[0]!.length + 1
     const miss = decoded?.missed.find(({ field, reason }) => /^(limit|map|name)$/.test(reason) && isOfRow(field))
@@ -295,15 +318,35 @@ export class MessageFields {
       when: isStillBytes,
       isInValue: true as const,
     }
-    return [undecoded, ...(missed ? [missed] : []), ...this.#unreadGaps(decoded, 'true')]
+    return [...undecoded, ...(missed ? [missed] : []), ...this.#unreadGaps(decoded, 'true')]
   }
 
   /** The first condition also matches tombstones, but it does not read the messages. */
-  #undecodedGap(files: string, mayLack: string, decoded: DecodedFields | undefined, opened: readonly Column[]): RowGap {
+  #bytesGap(files: string, mayLack: string, decoded: DecodedFields | undefined, opened: readonly Column[]): RowGap {
     const isBytes = `${files} AND ${templateAlias} IS NULL AND ${mayLack}${decoded === undefined ? '' : ` AND octet_length(${bytesColumn}) > 0`}`
+    return this.#undecodedGap(`(${isBytes}) OR ${hasValueIn(opened)}`, decoded)
+  }
+
+  /** Returns the names in the paths of those parts and members of a field that the table lacks. */
+  #namesWithoutColumn({ parts }: Field): string[] {
+    const { columns, roots } = this.#view
+    this.#storedKeys ??= new Set(columnsIn(columns, roots[0] ?? []).flatMap(column => withDescendants(column).map(({ key }) => key)))
+    return parts.flatMap(withDescendants).flatMap(({ key, fields }) => (this.#storedKeys!.has(key) ? [] : fields))
+  }
+
+  /** A row in which a field without a column is `[]` or `{}` lacks no value, so no mark of its file tells of it. */
+  #emptyGaps(names: readonly string[], mayLack: string, decoded: DecodedFields | undefined): RowGap[] {
+    const { records, hasRecords } = this.#view
+    if (names.length === 0 || decoded === undefined || this.storesBytes || records === null || !hasRecords) return []
+    const rows = emptyRowsOf(names)
+    const gap = this.#undecodedGap(`${mayLack} AND ${rows}`, decoded)
+    return [{ ...gap, close: sighting => this.#emptyRows.add(rows) && gap.close!(sighting) }]
+  }
+
+  #undecodedGap(when: string, decoded: DecodedFields | undefined): RowGap {
     return {
       text: `Rows of ${this.#view.topic} have values that are only in value`,
-      when: `${decoded === undefined ? '' : `NOT (${isDecoded}) AND `}((${isBytes}) OR ${hasValueIn(opened)})`,
+      when: `${decoded === undefined ? '' : `NOT (${isDecoded}) AND `}(${when})`,
       close: async () => {
         const paths = this.readsAllFields ? null : [...this.#needed.values()].map(pathOf)
         await this.#decode({ scope: 'covered', paths })
@@ -353,7 +396,7 @@ export class MessageFields {
     const schemas = this.#view.columns.some(one => one.name === schemaColumn) ? [`${rowAlias}.${valueAt([schemaColumn, 'id'])}`] : []
     const hasNoSchema = [...schemas, ...(this.#decoded ? [decodedSchema] : [])].map(id => ` AND ${id} IS NULL`).join('')
     const keys = new Set(
-      [...field.parts, ...leavesOf(field.parts).slice(0, 20)].map(({ fields }) => fields.at(-1)!.replace(/[^\p{L}\p{N}]/gu, '.')),
+      [...field.parts, ...leavesOf(field.parts).slice(0, NAMES_MAX)].map(({ fields }) => fields.at(-1)!.replace(/[^\p{L}\p{N}]/gu, '.')),
     )
     const hasName = isErasure
       ? `trim(${text}) <> 'null'`

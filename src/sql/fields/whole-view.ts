@@ -179,7 +179,7 @@ export class WholeView {
     const statement = this.#statement
     const { gaps } = statement
     const { messages, place } = this
-    const shared = watched ? null : messages.gapOfAllFields
+    const shared = watched ? [] : messages.gapsOfAllFields
     const source: FieldSource = {
       ...this.#rules,
       ...watched,
@@ -190,7 +190,7 @@ export class WholeView {
         ),
       guarded: (field, value) => {
         const own = watched ? value : gaps.around(value, this.#gapsOf(field), place)
-        return shared === null || isOwnName(field.id) ? own : `CASE WHEN ${HAS_FIELDS} THEN ${own} END`
+        return shared.length === 0 || isOwnName(field.id) ? own : `CASE WHEN ${HAS_FIELDS} THEN ${own} END`
       },
       misfit: (field, value) => gaps.raise(statement.misfitOf(this, field), { ...place, value: `to_json(${value})::VARCHAR` }),
       ofOneSpelling: (field, value, when) => gaps.around(value, [{ ...this.#spellingGap(field), when }], place),
@@ -204,7 +204,8 @@ export class WholeView {
       place,
     )
     const rows = `${messages.addTo(this.#withMessages())} AS ${rowAlias}`
-    const from = shared === null ? rows : `(SELECT *, ${gaps.around('true', [shared], place)} AS ${HAS_FIELDS} FROM ${rows}) AS ${rowAlias}`
+    const from =
+      shared.length === 0 ? rows : `(SELECT *, ${gaps.around('true', shared, place)} AS ${HAS_FIELDS} FROM ${rows}) AS ${rowAlias}`
     return `SELECT ${items.join(', ')} FROM ${from}${isKept === 'true' ? '' : ` WHERE ${isKept}`}`
   }
 
