@@ -74,7 +74,7 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
   const [names, unsure, record, texts] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
   const [bare, sortKeys, aliases, tables] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
   const filtered = new Set<string>()
-  let [hasPattern, isSummary] = [false, false]
+  let [hasPattern, isSummary, searchesValue] = [false, false, false]
   walk(statement, (node, above) => {
     const { column_names: parts = [], alias } = node
     const listed = [node['using_columns'], node['exclude_list'], node['groups'], node['column'], node['key']].flat()
@@ -92,7 +92,10 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
       if (at >= 0 && above[at]!['where_clause'] === (above[at + 1] ?? node) && hasAlias(above[at]!, parts[0]!)) filtered.add(parts[0]!)
     }
     if (parts.length > 1 && folded(parts[0]!) === recordAlias) record.add(folded(parts[1]!))
-    if (parts.length > 0 && functionOf(above.at(-2) ?? {}) === 'decode') record.add(folded(parts.at(-1)!))
+    if (parts.length > 0 && functionOf(above.at(-2) ?? {}) === 'decode') {
+      record.add(folded(parts.at(-1)!))
+      searchesValue ||= /^(record)?value$/i.test(parts.at(-1)!) && !above.some(({ type }) => type === 'CONJUNCTION_AND')
+    }
     if (node.type === 'BASE_TABLE') tables.add(folded(alias ?? node.qualified_name!.path!.at(-1)!))
     else if (alias !== undefined) aliases.add(folded(alias))
     hasPattern ||= node.class === 'STAR' && (node['columns'] === true || 'exclude_list' in node || above.at(-2)?.class !== undefined)
@@ -111,6 +114,7 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
     ],
     filteredAliases: [...filtered],
     recordNames: [...record],
+    searchesValue,
     texts: [...texts],
     hasPattern,
     isSummary,

@@ -86,13 +86,12 @@ class Answering implements UsingStatement {
     this.job = job
     this.services = services
     const { inspection, views } = question
-    const internal = (names: readonly string[]): string[] => views.flatMap(({ shown }) => names.map(name => shown.columnOf(name)))
-    const names = [...new Set([...inspection.names, ...internal(inspection.names)])]
-    this.inspection = { ...inspection, names, recordNames: internal(inspection.recordNames) }
+    const columns = views.flatMap(({ shown }) => inspection.names.map(name => shown.columnOf(name)))
+    this.inspection = { ...inspection, names: [...new Set([...inspection.names, ...columns])] }
     this.names = new Set(this.inspection.names.map(folded))
     this.written = new Set(inspection.names.map(folded))
     this.isErasure = question.written !== undefined && question.allowIncomplete === undefined
-    this.searchesMessages = this.isErasure && question.written!.recordNames.some(name => /^(record)?value$/.test(name))
+    this.searchesMessages = this.isErasure && question.written!.searchesValue
     this.#question = question
     this.#views = question.views.map((view, at) => new WholeView(view, lacking[at]!, this, question.keepsFirstValues === true))
     this.#readings = new SecondReadings(question.sql, this, this.#views)

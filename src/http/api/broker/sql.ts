@@ -139,8 +139,8 @@ export interface Condition extends WrittenNames {
 
 /** The line feeds end an SQL comment. A text that parses without parentheses around it is a single condition. Throws ApiError. */
 export async function conditionOf(where: string, context: BrokerContext): Promise<Condition> {
-  const { names, recordNames } = await withApiErrors(() => inJob(context, job => job.inspect(`SELECT 1 WHERE\n${where}\n`)))
-  return { sql: `(\n${where}\n)`, names, recordNames }
+  const inspection = await withApiErrors(() => inJob(context, job => job.inspect(`SELECT 1 WHERE\n${where}\n`)))
+  return { ...inspection, sql: `(\n${where}\n)` }
 }
 
 /**
