@@ -572,3 +572,30 @@ test('a filter beside a star finds a field without a column in a late row', asyn
     [999, 1999, 2999],
   )
 })
+
+test('a field without a column has its empty lists, also in rows that lack nothing else', async () => {
+  await create('crowded', ['{"id":1,"issue":{"n":1,"labels":[]},"tags":[]}'], { 'bayou.value.columns.max': '2' })
+  await expect('SELECT count(*) FROM crowded', [1])
+  await send('crowded', '{"id":2,"issue":{"n":2,"labels":["bug"]},"tags":["a","b"]}', '{"id":3,"issue":{"n":3},"tags":[]}', '{"id":4}')
+  await expect('SELECT len(tags) FROM crowded ORDER BY id', [0], [2], [0], [null])
+  await expect('SELECT len(issue.labels) FROM crowded ORDER BY id', [0], [1], [null], [null])
+  assert.deepEqual((await rowsOf(api, 'SELECT issue FROM crowded ORDER BY id'))[0], [{ n: 1, labels: [] }])
+  const { rows } = await api.call('POST /sql', { sql: 'FROM crowded ORDER BY id', rowFormat: 'objects' })
+  assert.deepEqual(
+    rows.map(({ tags }) => tags),
+    [[], ['a', 'b'], [], null],
+  )
+})
+
+test('a field of several types keeps its values where only whole rows are compared', async () => {
+  await create(
+    'ratings',
+    ['1', '2', '"n/a"', '"none"', '2'].map((value, id) => `{"id":${id},"stars":${value},"items":[{"n":1,"x":${value}}]}`),
+  )
+  await expect('SELECT count(stars), sum(item.n) FROM ratings, unnest(items) AS u(item)', [5, 5])
+  await expect('SELECT count(*) FROM (SELECT stars FROM ratings WHERE stars <> 1 INTERSECT SELECT stars FROM ratings)', [3])
+  await expect('SELECT count(*) FROM (SELECT stars FROM ratings UNION SELECT stars FROM ratings)', [4])
+  await expect('SELECT len(list(DISTINCT stars)), len(list(DISTINCT items)) FROM ratings', [4, 4])
+  for (const sql of ['SELECT arg_max(id, stars) FROM ratings', 'SELECT arg_max(id, items) FROM ratings'])
+    await refused(api.call('POST /sql', { sql }), 422, 'INCOMPLETE', /not always a number/)
+})

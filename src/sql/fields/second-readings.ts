@@ -15,6 +15,7 @@ import type { Field } from './field-tree.ts'
 import { shortened } from './gaps.ts'
 import type { Gap, Sighting } from './gaps.ts'
 import type { Statement } from './statement.ts'
+import type { Reading } from './whole-fields.ts'
 import type { WholeView } from './whole-view.ts'
 
 export interface ViewField {
@@ -214,7 +215,7 @@ export class SecondReadings {
       : null
     if (found === null || !found.uses.every(use => unnamed.every(other => isRight(use, other, found)))) return await this.#try(one)
     for (const other of unnamed) {
-      other.view.readings.set(other.field.id, 'any')
+      other.view.readings.set(other.field.id, plainReadingFor(found) ?? 'any')
       this.#tried.set(keyOf(other), [])
     }
     return true
@@ -228,7 +229,7 @@ export class SecondReadings {
     let context = {}
     const found = (await this.usesOf([one])) ?? (await this.usesOf([one], (context = { anyTyped })))
     if (found === null) return false
-    const { uses, isShown } = found
+    const { uses } = found
     const has = (...kinds: Use['kind'][]): boolean => uses.some(({ kind }) => kinds.includes(kind))
     const isNumber = field.parts.length === 1 && isNumeric(scalarTypesOf(field)[0]!)
     // A filter that leaves out a word must also work while no row has that word.
@@ -258,10 +259,8 @@ export class SecondReadings {
         : [],
     )
 
-    const kinds = new Set(uses.map(({ kind, exactType }) => exactType ?? kind))
-    const isOnly = (...allowed: string[]): boolean => !isShown && kinds.isSubsetOf(new Set(allowed))
-    const compared = has('order') && isOnly('order') ? 'order' : has('equality') && isOnly('equality', 'presence') ? 'equality' : null
-    if (compared !== null) return view.readings.set(field.id, compared).size > 0
+    const plain = plainReadingFor(found)
+    if (plain !== undefined) return view.readings.set(field.id, plain).size > 0
 
     const type = isComputed || scalarTypesOf(field).some(isNumeric) ? (numericAmong(scalarTypesOf(field)) ?? 'DOUBLE') : commonTypeOf(field)
     const added = [
@@ -342,6 +341,13 @@ function typeWanted(view: WholeView, field: Field): string {
   return reading === 'order' || reading === 'equality' ? 'DOUBLE' : commonTypeOf(field)
 }
 
+/** Returns a reading that serves all uses without a VARIANT, which takes several times as long. */
+function plainReadingFor({ uses, isShown }: Uses): Reading | undefined {
+  const kinds = new Set(uses.map(({ kind, exactType }) => exactType ?? kind))
+  const serves = (reading: Reading): boolean => kinds.isSubsetOf(new Set([reading, ...(reading === 'equality' ? ['presence'] : [])]))
+  return isShown ? undefined : (['presence', 'order', 'equality', 'double'] as const).find(serves)
+}
+
 /** Whether DuckDB gets a use right if the field is a VARIANT whose numbers have one type. */
 function isRight({ kind, member, isInside }: Use, { view, field }: ViewField, { isShown }: Uses): boolean {
   if (view.mayBeUnion(field.parts)) return kind === 'presence'
@@ -353,5 +359,5 @@ function isRight({ kind, member, isInside }: Use, { view, field }: ViewField, { 
     return areScalars || types.includes('JSON') || field.parts.flatMap(withDescendants).some(({ name }) => name === member)
   // Numbers come before texts, which a result with the field shows.
   if (kind === 'sort') return isShown && !types.includes('JSON')
-  return kind === 'text' ? areScalars : /^(presence|whole|word|encoded)$/.test(kind)
+  return kind === 'text' ? areScalars : /^(presence|whole|double|word|encoded)$/.test(kind)
 }

@@ -10,10 +10,12 @@ import type { Field, Grouping } from './field-tree.ts'
  * What becomes of the values of a field that are not of its type. Without a reading, they convert exactly or raise an error.
  * - `filtered`: a word is NULL, since the statement drops its row
  * - `order`, `equality`: the field is a DOUBLE that is only compared with numbers in that way, and a word matches none
+ * - `presence`: the field is a DOUBLE that only tells whether it has a value
+ * - `double`: the field is a DOUBLE, and NULL where a value does not convert
  * - `any`: the field is a VARIANT with every value
  * - `objects`: the same, and a text with a JSON object is that object
  */
-export type Reading = 'filtered' | 'order' | 'equality' | 'any' | 'objects'
+export type Reading = 'filtered' | 'order' | 'equality' | 'presence' | 'double' | 'any' | 'objects'
 
 /** The members of a struct that a statement reads, by their names. Null if it reads all of a value. */
 export type ReadMembers = ReadonlyMap<string, ReadMembers> | null
@@ -99,6 +101,8 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
   const [types, common] = [scalarTypesOf(field), commonTypeOf(withoutShown(all, source))]
   if (isSingle && (common === '' || common === types[0])) return withMembers(parts[0]!, valueOf(parts[0]!), source)
   const convert = (part: Column, value: string, from: string): string => {
+    if (reading === 'presence') return '0'
+    if (reading === 'double') return from === '' ? 'NULL' : `TRY_CAST(${value} AS DOUBLE)`
     const fail = source.misfit(field, value)
     if (reading === 'order' || reading === 'equality')
       return toNumber(value, from, { type: 'DOUBLE', mayRound: true, takesCodes: true, word: wordFor(reading, 'DOUBLE') }, fail)

@@ -23,6 +23,8 @@ const CARRIERS = new RegExp(
     String.raw`|len|length|flatten|map(_(extract(_value)?|keys|values|entries))?|cardinality|BOUND_UNNEST|unnest|LAMBDA|OPERATOR_TRY|constant_or_null` +
     String.raw`|first|last|any_value|arbitrary|list|array_agg|(arg_?(min|max)(_null)?|(min|max)_by)|lag|lead|(first|last|nth)_value)$`,
 )
+/** The carriers that order their rows by their second argument. */
+const EXTREMES = /^(arg_?(min|max)|(min|max)_by)/
 /** These return one of several values. */
 const CHOICES = /^(CASE_EXPR|OPERATOR_COALESCE|list_value)$/
 const ENCODERS = /^(to_json|json_(object|array|group_\w+))$/
@@ -77,6 +79,8 @@ async function usesAt(
     visit(operator)
     for (const argument of nameOf(operator) === 'unnest' ? [] : argumentsOf(operator).filter(hasField))
       add({ kind: isJsonFunction(operator) ? 'json' : 'value' }, argument)
+    // These compare whole rows, and have no expression for that.
+    if (/^LOGICAL_(INTERSECT|EXCEPT|RECURSIVE_CTE)$/.test(nameOf(operator))) add({ kind: 'whole' }, operator)
     // A UNION would put numbers of another type among those of the field.
     if (operator.expressions?.some(isForeign) === true) add({ kind: 'value' }, operator)
   }
@@ -107,6 +111,7 @@ function kindOf({ user, outer, member, given, isWritten }: Place): Kind {
     if (outer !== undefined && nameOf(outer) === 'json_valid') return { kind: 'text', isInside: !isScalar }
     // These functions first make JSON of each VARIANT in a struct or a list.
     if (!isScalar && !isWritten(user) && outer !== undefined && ENCODERS.test(nameOf(outer))) return { kind: 'encoded' }
+    if (to.id === 'DOUBLE' && isScalar && user.function_data?.try_cast === true) return { kind: 'double' }
     if (to.id === 'BOOLEAN') return { kind: isWritten(user) ? 'whole' : 'truth' }
     if (to.id === 'VARCHAR')
       return { kind: isJson(to) || (outer?.children?.[0] === user && isJsonFunction(outer)) ? 'json' : 'text', isInside: !isScalar }
@@ -122,7 +127,9 @@ function kindOf({ user, outer, member, given, isWritten }: Place): Kind {
   }
   if (given !== uncompared(given)) return { kind: 'value' }
   if (CHOICES.test(name)) return operandsOf(user).some(([, other]) => isForeign(other)) ? { kind: 'value' } : null
-  return CARRIERS.test(name) && (!isScalar || !name.startsWith('len')) ? null : { kind: 'value' }
+  const isOrdering = EXTREMES.test(name) && given !== user.children![0]
+  if (!CARRIERS.test(name) || isOrdering || (isScalar && name.startsWith('len'))) return { kind: 'value' }
+  return user.aggregate_type === 'DISTINCT' ? { kind: 'whole' } : null
 }
 
 function comparisonWith(others: readonly BoundNode[], isEquality: boolean): Kind {
