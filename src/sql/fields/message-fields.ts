@@ -403,7 +403,7 @@ export class MessageFields {
       : `regexp_matches(${text}, ${literal(`(?i)"(${[...keys].join('|')})"\\s*:`)}) AND json_valid(${text})`
     const when = `${files} AND ${templateAlias} IS NULL AND ${isNull} AND octet_length(${bytesColumn}) > 0${hasNoSchema} AND ${hasName} AND NOT (${isObject})`
     const advice = isErasure
-      ? `Let the condition search the text of such messages too, as with OR contains(decode(value, 'replace'), 'alice@example.org').`
+      ? `Let the condition search the text of such messages too, as with OR contains(decode(recordValue, 'replace'), 'alice@example.org').`
       : 'Leave the record out by its "offset", or read it from decode(value).'
     return [{ text: `${name} may be in a message that is no JSON object`, when, advice, isInValue: true }]
   }
