@@ -7,9 +7,17 @@ import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
 import { FIELD_NAMES } from './topic-configs.ts'
 
-export function levelError({ level }: Pick<JournalState, 'level'>, configs: Readonly<Record<string, string>>): TopicError | null {
-  const hasNames = (configs[FIELD_NAMES] ?? '').trim() !== ''
-  if (level >= columnsLevel || (!hasNames && areOldHints(configs[HINTS] ?? ''))) return null
-  const needs = hasNames ? `${FIELD_NAMES} needs` : 'More than 100 type hints, or hints that release 0.11.0 does not know, need'
+type Configs = Readonly<Record<string, string>>
+
+export function levelError({ level }: Pick<JournalState, 'level'>, configs: Configs): TopicError | null {
+  const needs = level >= columnsLevel ? null : needOf(configs)
+  if (needs === null) return null
   return topicError(KafkaError.INVALID_CONFIG, `${needs} journal level ${columnsLevel}, but the cluster has level ${level}.`)
+}
+
+function needOf(configs: Configs): string | null {
+  if ((configs[FIELD_NAMES] ?? '').trim() !== '') return `${FIELD_NAMES} needs`
+  if (configs['bayou.value.columns'] === 'fixed') return 'bayou.value.columns=fixed needs'
+  if (configs['bayou.value.validate'] === 'columns') return 'bayou.value.validate=columns needs'
+  return areOldHints(configs[HINTS] ?? '') ? null : 'More than 100 type hints, or hints that release 0.11.0 does not know, need'
 }

@@ -71,3 +71,11 @@ test('a cluster that can be rolled back refuses only the hints that the previous
     assert.deepEqual([isRefused(7, hints), isRefused(8, hints)], [true, false])
   for (const hints of ['', 'a:bigint,b:decimal(10,2),c:map', many(100)]) assert.equal(isRefused(7, hints), false)
 })
+
+test('it also refuses fixed columns and their validation, which the previous release would not enforce', () => {
+  for (const configs of [{ 'bayou.value.columns': 'fixed' }, { 'bayou.value.validate': 'columns' }]) {
+    assert.match(JSON.stringify(levelError({ level: 7 }, configs)), /needs journal level 8, but the cluster has level 7/)
+    assert.equal(levelError({ level: 8 }, configs), null)
+  }
+  assert.equal(levelError({ level: 7 }, { 'bayou.value.columns': 'evolving', 'bayou.value.validate': 'full' }), null)
+})
