@@ -70,7 +70,7 @@ async function ofCluster(api: Client): Promise<Samples> {
     const times = { startedSeconds: startedAt / 1000, atSeconds: sampledAt / 1000 }
     all.samples.set(id, { ...times, requests, storedBytes, zoneBytes, ...(setup !== null && { setup }) })
     all.unopenedTables += unopenedTables
-    all.growthBytesPerDay += usage.growthBytesPerDay ?? 0
+    all.growthBytesPerDay += usage.growthBytesPerDay
   }
   return all.samples.size > 0 ? all : await ofMetrics(api, undefined, 'No cluster member reported its usage.')
 }

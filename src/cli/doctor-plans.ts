@@ -53,7 +53,7 @@ export async function checkPlans(lanes: Lanes): Promise<Finding[]> {
           `This release stops the derived topic: ${unknownKeys}.`,
           `No record is lost. After the upgrade, go on so with bayou derive resume ${name}, or hide the keys with bayou derive alter ${name}`,
         )
-      else if (!plan.mergesUnions && known.some(({ schemas }) => schemas.includes('unknown-schema')))
+      else if (plan.compiler === undefined && !plan.mergesUnions && known.some(({ schemas }) => schemas.includes('unknown-schema')))
         warn('This release may stop the derived topic. Its schemas are not in this store, so it cannot be checked.', `If it stops ${again}`)
     }
   } finally {

@@ -106,10 +106,7 @@ const brokerUsage = z.object({
     .number()
     .describe("Bytes stored in the broker's tables and current-state tables, including removed files, and in its write-ahead log."),
   unopenedTables: z.int().describe('Number of tables that the broker has not read since startup. `storedBytes` excludes them.'),
-  growthBytesPerDay: z
-    .number()
-    .optional()
-    .describe('Bytes per day by which the topics without a retention limit grow, averaged over up to a week. Absent up to release 0.10.0.'),
+  growthBytesPerDay: z.number().describe('Bytes per day by which the topics without a retention limit grow, averaged over up to a week.'),
   zoneBytes: z.number().describe('Bytes transferred between availability zones since broker startup.'),
   setup: z.object({ profile: z.string(), budgetDollars: z.number(), store: z.string(), laneStore: z.string() }).nullable(),
 })

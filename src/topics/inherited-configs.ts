@@ -115,7 +115,7 @@ export function inheritedAfter(topic: TopicRecord, own: Configs, config: Config)
   return { inherited: { ...ofBroker, ...Object.fromEntries(kept) } }
 }
 
-/** What a topic would inherit if this broker led it. Its record lacks that for as long as a broker of 0.10.0 leads it. */
+/** What a topic would inherit if this broker led it. A stored record may lack that until its leader has opened it. */
 export function inheritedHere({ inherited }: TopicRecord, config: Config, origins: Origins): Configs {
   return { ...firstDefaults, ...inherited, ...givenConfigs(config, origins) }
 }

@@ -82,8 +82,8 @@ export function watchDisagreements(journal: Pick<Journal, 'state' | 'watch'>, lo
 }
 
 /**
- * Returns the settings of the last start that are absent although a topic depends on them, because its record does not state them yet, as
- * after an upgrade from 0.10.0. `state` is from before this broker has joined.
+ * Returns the settings of the last start that are absent although a topic depends on them, because its record does not state them yet.
+ * `state` is from before this broker has joined.
  */
 export function absentRetention(state: JournalState, config: Config, origins: Origins): ConfigProblem[] {
   const before = lastHost(state)

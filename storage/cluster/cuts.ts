@@ -25,9 +25,6 @@ export interface CutsConfig extends MemberContext {
   readonly onPulse: () => void
 }
 
-/** An entry in the `host` of an incarnation. Release 0.10.0 sends pulses only to brokers that have it. */
-export const pulsesMark = { pulses: 'true' } as const
-
 export const PULSE_MS = 1000
 const UNHEARD_PULSES = 3
 /** The time for new lifelines to open. They do if a gateway has only forgotten the old connections. */

@@ -15,7 +15,7 @@ import type { Incarnation } from '../types.ts'
 import { peersOf } from './context.ts'
 import type { Lifeline, MemberContext, MemberDependencies } from './context.ts'
 import { CrashWatcher } from './crash-watcher.ts'
-import { Cuts, pulsesMark } from './cuts.ts'
+import { Cuts } from './cuts.ts'
 import { drain, ledCount } from './drain.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { totalOf } from './heartbeat-object.ts'
@@ -94,8 +94,7 @@ export class ClusterMember {
       },
     }
     try {
-      const marks = { ...(this.#deps.options.packs === true && packsMark), ...pulsesMark }
-      this.#engine = await StorageEngine.start(joining, { ...host, ...marks }, signal)
+      this.#engine = await StorageEngine.start(joining, { ...host, ...(this.#deps.options.packs === true && packsMark) }, signal)
     } catch (error) {
       this.close()
       throw error

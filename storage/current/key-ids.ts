@@ -22,7 +22,7 @@ export function hasAliases(ids: KeyIds = {}): boolean {
   return Object.entries(ids).some(([id, first]) => Number(id) !== first)
 }
 
-/** If release 0.10.0 made the last upsert, as after a rollback, a key may have a row for each id, as in a table that it has begun. */
+/** After an upsert that has not advanced `keyedEnds`, a key may have a row for each id, so the ids no longer count as one. */
 export function withKeyIdsInForce(facts: Facts, txns: ReadonlyMap<string, number>): Facts {
   const isKept = facts.keyIds === undefined || txns.get(appIds.keyedEnds) === txns.get(appIds.ends)
   return isKept ? facts : { ...facts, keyIds: undefined, comparedKeyIds: facts.keyIds }

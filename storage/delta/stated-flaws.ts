@@ -21,11 +21,10 @@ export interface ColumnFlaw {
 /** The code of the flaw that a backfill is not done. */
 export const untypedCode = 'untyped'
 
-/** Has `<checksum of a line>=<code>` for each line of `bayou.column.flaws`, since release 0.10.0 changes those lines and not this property. */
+/** Has `<checksum of a line>=<code>` for each line of `bayou.column.flaws`. The checksum keeps a code from passing to another line. */
 const codesProperty = 'bayou.column.flaw.codes'
 
 const FROM_VALUE = 'read the original data from the column valueBytes, or value if there is none'
-/** Release 0.10.0 decides by the problems of `repeated` and `message`, and by the last clause of that of `moved`, so these keep their wording. */
 const lackTexts: Readonly<Record<Exclude<LackReason, 'ids'>, (field: string) => string>> = {
   limit: () =>
     `some fields have no column, because the table has reached bayou.value.columns.max, or the ${declaredColumnsMax} columns that the auto ` +

@@ -33,9 +33,9 @@ export interface Derivation {
   readonly state: (typeof derivationStates)[number]
   /** If `stopped`: why. Never contains the content of a record. */
   readonly reason?: string
-  /** The source record that `reason` names. Release 0.10.0 drops this field, so read it with `failedRecordOf`. */
+  /** The source record that `reason` names. A stored derivation may have only the sentence, so read it with `failedRecordOf`. */
   readonly failedRecord?: FailedRecord | undefined
-  /** The last records that the user has chosen to pass if they fail. Release 0.10.0 drops this field, and stops at them again. */
+  /** The last records that the user has chosen to pass if they fail. */
   readonly skipped?: readonly FailedRecord[]
 }
 

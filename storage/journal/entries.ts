@@ -118,7 +118,7 @@ export interface TopicRecord extends DerivedFields {
   readonly replicas?: readonly number[]
   /** Configs that differ from the defaults, by Kafka's names. */
   readonly configs: Readonly<Record<string, string>>
-  /** Values for configs that the topic lacks, which it has from the settings of a broker. Releases before 0.7.0 drop this field. */
+  /** Values for configs that the topic lacks, which it has from the settings of a broker. */
   readonly inherited?: Readonly<Record<string, string>>
   /** Folder of the Delta table, e.g. `topics/orders`; never used by two topics. */
   readonly location: string

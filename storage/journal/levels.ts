@@ -5,7 +5,7 @@ import type { ClusterState, IncarnationRecord } from './cluster-state.ts'
 import type { JournalChange } from './entries.ts'
 
 /** The oldest release whose brokers may run beside this one. */
-export const previousRelease = '0.10.0'
+export const previousRelease = '0.11.0'
 
 /** The brokers of older releases that the journal has not fenced. Their processes may be dead. */
 export function oldBrokers(state: ClusterState): IncarnationRecord[] {

@@ -57,16 +57,15 @@ export interface Mirror {
   readonly history?: readonly number[]
   /**
    * By partition: an end offset that the source had. While the link is cut off from its source (`isCutOff`), clients are told no lower end.
-   * Releases before 0.4.0 drop this field.
    */
   readonly told?: readonly number[]
-  /** Set once transactional records were copied. Releases before 0.4.0 drop this field, and the next such record sets it again. */
+  /** Set once transactional records were copied. */
   readonly hasTransactions?: boolean
-  /** By partition: one more than the newest leader epoch of the source's batches, or 0 if none is known. 0.10.0 drops this field. */
+  /** By partition: one more than the newest leader epoch of the source's batches, or 0 if none is known. */
   readonly epochs?: readonly number[]
   /** If `stopped`: why. If `copying`: why it may differ from its source. */
   readonly reason?: string
-  /** The code of `reason`. Releases before 0.6.0 drop this field, so read it with `causeOf`. */
+  /** The code of `reason`. A stored mirror may have only the sentence, so read it with `causeOf`. */
   readonly cause?: MirrorCause
   /** If `promoting`: tells one attempt from the next. */
   readonly attempt?: Uuid

@@ -89,10 +89,11 @@ export async function compiled(
   }))
   const plan = read({ plan: planText({ v: planFormat, ...shapes, ...shapes.findings, sources: plans }) })
   /** Compiles the query again from what its plan has stored, as a later release does. `changes` make it the plan of another release. */
-  const upgrade = (changes: object = { compiler: 0 }) => {
+  const upgrade = (changes: { compiler?: number } = { compiler: 0 }) => {
+    const marks = 'compiler' in changes && changes.compiler === undefined && { isChecked: true, mergesUnions: true }
     const derivation = {
       sql,
-      plan: planText({ ...plan, rules: { deleting: [] }, ...changes }),
+      plan: planText({ ...plan, rules: { deleting: [] }, ...marks, ...changes }),
       revision: 0,
       sources: names.map(name => ({ name })),
     }

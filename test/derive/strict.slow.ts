@@ -279,6 +279,8 @@ test('strict derived topics', async t => {
           ...JSON.parse(current.plan),
           rules: undefined,
           compiler: undefined,
+          isChecked: true,
+          mergesUnions: true,
           columns: [{ name: 'id', type: 'BIGINT' }],
         }),
       }))

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { findingOfFlaws } from '../../src/doctor/finding.ts'
-import { columnFlawsProperty, partsOfFlaw, withFlawsIn } from '../../storage/delta/flaws.ts'
+import { columnFlawsProperty, withFlawsIn } from '../../storage/delta/flaws.ts'
 import { flawOfLack, statedLacks, untypedCode, withStatedFlaws } from '../../storage/delta/stated-flaws.ts'
 import type { LackReason } from '../../storage/values/lack-marks.ts'
 
@@ -62,12 +62,6 @@ test('the flaws of a later release and unknown lines are kept as they are', () =
     { code: '', text: 'something unknown; do that' },
   ]
   assert.deepEqual(statedLacks(withStatedFlaws(empty, flaws)), flaws)
-})
-
-test('the problems by which release 0.10.0 decides keep their wording', () => {
-  const problemOf = (reason: LackReason): string => partsOfFlaw(flawOf(reason).text).problem
-  for (const reason of ['repeated', 'message'] as const) assert.equal(problemOf(reason), partsOfFlaw(oldLines[reason]).problem)
-  assert.match(problemOf('moved'), /which are in a column with that type in its name$/)
 })
 
 test('the doctor shows the problem and the remedy', () => {

@@ -23,8 +23,7 @@ import { formWarnings } from '../../sql/derive/forms.ts'
 import { withNamedFields } from '../../sql/derive/named-fields.ts'
 import { hasHadOtherKeys, planFormat, planText } from '../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../sql/derive/plan.ts'
-import { schemasOf, valuesConfigOf } from '../../sql/derive/source-schemas.ts'
-import { readsDefaults } from '../../sql/derive/upgrade.ts'
+import { valuesConfigOf } from '../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../sql/errors.ts'
 import { readingsIn, refuseFormerBranches, withMergedBranches } from '../../sql/fields/former-unions.ts'
 import type { WriterReading } from '../../sql/fields/former-unions.ts'
@@ -84,7 +83,6 @@ export async function define(job: Job, sql: string, context: CallContext, survey
   const inputs = named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, hasKeys: hasKeys[at]! }))
   const fieldNames = recordParts.filter(part => typed.every(({ names }) => yieldedParts(names).includes(part))).map(folded)
   const result = await job.derive('compile', { sql, sources: inputs, fieldNames })
-  const schemas = await Promise.all(typed.map(({ schemaIds }) => schemasOf(schemaIds, context.parts.broker.engine.layouts)))
   await refuseFormerBranches(
     job,
     { sql, sources: inputs, fieldNames },
@@ -106,8 +104,7 @@ export async function define(job: Job, sql: string, context: CallContext, survey
     surveyed: { maps, mixed, hasEnvelopes: hasEnvelopes(fields) },
   }))
   const sqlTypes = rowFieldsOf(compiled) === null ? commonSqlTypes(inputs.map(({ fields }) => fields)) : []
-  const ofDefaults = sources.some((source, at) => readsDefaults(source, schemas[at]!)) && { readsDefaults: true as const }
-  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), ...ofDefaults, sources, fieldNames }
+  const needed: Plan = { v: planFormat, ...compiled, ...(sqlTypes.length > 0 && { sqlTypes }), sources, fieldNames }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')

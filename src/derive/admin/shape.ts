@@ -127,10 +127,9 @@ function completed(
       'To leave them out, pass --as-events (asEvents). To let each delete its key with a tombstone, pass --no-skip-filtered (skipFiltered: false).',
     )
   const deleting = skips === true ? [] : sources.flatMap((source, at) => (skips === false || states.includes(source) ? at : []))
-  const hidesKeys = findings.mayDrop && !plan.sets.key && (deleting.length > 0 || isCompacted(topic, config))
   const shaped: Plan = {
     ...plan,
-    rules: { deleting, ...(asEvents && { asEvents }), ...(hidesKeys && { hidesKeys }) },
+    rules: { deleting, ...(asEvents && { asEvents }) },
     mayDrop: findings.mayDrop,
     readsStates: states.length > 0 && skips !== true,
     ...(doubtful !== undefined && { mayBeEvents: true }),

@@ -8,9 +8,6 @@ import type { JournalState } from '../../../storage/journal/state.ts'
 import type { Incarnation } from '../../../storage/types.ts'
 import type { Broker } from '../../api/common/services.ts'
 
-/** An entry in the `host` of an incarnation. Release 0.10.0 prefers leaders as fronts only if all brokers have it. */
-export const frontsMark = { fronts: 'leaders' } as const
-
 /** Clients are moved only when the same brokers have led for this time. By then all brokers have read that in the journal. */
 const STEADY_MS = 5000
 

@@ -23,8 +23,7 @@ export const FollowErasures = defineApi({
     errorCode: int16,
     /**
      * Some of the erasures that the link has to repeat. `bounds` is a flat list of a partition's offset ranges, ascending: the start
-     * (inclusive) and the end (exclusive) of each. `condition` is the order's `earlier` if it has one, which releases before 0.11.0 take for
-     * `where`.
+     * (inclusive) and the end (exclusive) of each. `condition` is the order's `earlier` if it has one.
      */
     erasures: array(
       struct({ id: uuid, topicId: topicUuid, condition: string, positions: array(struct({ partition: int32, bounds: array(int64) })) }),

@@ -7,8 +7,8 @@ import type { RowShape } from '../../topics/row-fields.ts'
 /** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 24). */
 export const planFormat = 5
 
-/** Raise `compiler` with each change that gives a query another plan, so that stored queries are compiled again. Release 0.10.0 needs the others. */
-export const compilerMarks = { compiler: 1, isChecked: true, mergesUnions: true } as const
+/** Raise it with each change that gives a query another plan, so that stored queries are compiled again. */
+export const compilerVersion = 1
 
 /** The members of an object, or of the objects in a list, each with its nested members. A null name stands for every key of a map. */
 export type Members = readonly (readonly [name: string | null, members?: Members])[]
@@ -146,8 +146,9 @@ export interface Compiled {
   readonly mapsKeys?: true
   /** Whether a record can yield several rows. */
   readonly multiplies: boolean
-  /** The `compilerMarks`. Releases before 0.11.0, 0.9.0 and 0.10.0 did not set them, in that order. */
+  /** The `compilerVersion` that has made the plan. Absent in plans of releases before 0.11.0. */
   readonly compiler?: number
+  /** They tell the plans without `compiler` apart: those of 0.9.0 have the first, and those of 0.10.0 have both. */
   readonly isChecked?: true
   readonly mergesUnions?: true
   /** Absent in plans of releases before 0.6.0. */
@@ -160,8 +161,6 @@ export interface Rules {
   readonly deleting: readonly number[]
   /** The user has asked for a log of events. */
   readonly asEvents?: true
-  /** Release 0.10.0 would show the keys that the query rejects, so the plan is stored in a format that it does not run. */
-  readonly hidesKeys?: true
 }
 
 export interface Plan extends Compiled, Pick<RowShape, 'sqlTypes'> {
@@ -177,8 +176,6 @@ export interface Plan extends Compiled, Pick<RowShape, 'sqlTypes'> {
   readonly fieldNames?: readonly string[] | undefined
   /** By source: the outline of its rows. Absent if the query sets `value`, or if only rows can tell the type of a field. */
   readonly outlines?: readonly Outline[]
-  /** The query reads a Protobuf field that declares a default. Absent without `rules`, because such a topic stops at the upgrade. */
-  readonly readsDefaults?: true
   /** An earlier query of the topic has set keys. */
   readonly hadOtherKeys?: true
   /** Without `rules`: a record that yields no row becomes a tombstone, also if the topic is not compacted. */
@@ -213,12 +210,7 @@ interface StoredPlan extends Plan {
 
 /** A plan of an earlier format that is stored again gets the current version, because it has lost the forms for earlier releases. */
 export function planText(plan: Plan): string {
-  return JSON.stringify({ ...plan, v: needsThisRelease(plan) ? planFormat : 4 })
-}
-
-/** Whether release 0.10.0 would show rejected keys, read NULL for a default, or drop nanoseconds or members where a record must fail. */
-function needsThisRelease({ rules, readsDefaults, cutsTimes, sources }: Plan): boolean {
-  return rules?.hidesKeys ?? readsDefaults ?? cutsTimes ?? sources.some(({ wholes }) => wholes !== undefined)
+  return JSON.stringify({ ...plan, v: planFormat })
 }
 
 /** Parses the plan of a derivation. Its `v` is 1 only if release 0.4.0 has set the query. */
@@ -237,7 +229,7 @@ export function planOf({ plan: text }: { readonly plan: string }): Plan {
 
 /** Whether the plan may run. One of an earlier compiler must first pass `upgraded`. */
 export function isCurrent({ compiler = 0 }: Plan): boolean {
-  return compiler >= compilerMarks.compiler
+  return compiler >= compilerVersion
 }
 
 /** Characters that no JSON text contains. */

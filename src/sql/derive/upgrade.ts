@@ -20,7 +20,7 @@ import type { Job } from '../job.ts'
 import { folded } from '../sql-text.ts'
 import type { QuerySource } from './calls.ts'
 import { hasDecodedFields, layoutsAmong, withDecodedFields, withSchemaColumns } from './decoded-fields.ts'
-import { compilerMarks, hasHadOtherKeys, planOf } from './plan.ts'
+import { compilerVersion, hasHadOtherKeys, planOf } from './plan.ts'
 import type { Compiled, Plan, SourcePlan, SourceShape } from './plan.ts'
 
 /** What is known today about a source of a stored query. */
@@ -51,9 +51,9 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
   const { lostMask, shiftsTimes } = await job.derive('review', { sql, plan, ...(today && { today }) })
   if (lostMask !== null) return `its query tries to hide the ${lostMask} of the source, but readers get it`
   if (shiftsTimes) return 'its query applies AT TIME ZONE to a field that may have no time zone, and then shifts it the wrong way'
-  for (const [at, { fields }] of sources.entries()) {
+  for (const [at, { fields }] of plan.compiler === undefined ? sources.entries() : []) {
     const { copies, texts } = plan.sources[at]!
-    if (plan.compiler === undefined && readsDefaults(plan.sources[at]!, known[at]!.schemas))
+    if (readsDefaults(plan.sources[at]!, known[at]!.schemas))
       return 'its query reads a Protobuf field with a declared default, which this release gives to a message without the field, in place of NULL'
     if (!plan.mergesUnions && (await hadOtherUnions(known[at]!.schemas, fields)))
       return 'its query reads a union whose branches have changed, and this release gives older records the form of the newest schema'
@@ -65,7 +65,7 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
     .catch(undefinedIfInvalid)
   // A query from before the rules goes on reading the record when messages get a field with the name of one of its parts.
   const stored = plan.rules === undefined ? plan.sources.map(source => ({ ...source, bare: undefined })) : plan.sources
-  const kept = { ...plan, sources: stored, ...compilerMarks, ...(hasHadOtherKeys(derivation) && { hadOtherKeys: true as const }) }
+  const kept = { ...plan, sources: stored, compiler: compilerVersion, ...(hasHadOtherKeys(derivation) && { hadOtherKeys: true as const }) }
   if (compiled !== undefined && isDeepStrictEqual(resultsOf(compiled), resultsOf(plan))) {
     const { findings, sources: shapes, ...parts } = compiled
     // Records go on without nanoseconds and the later members of objects, unless the query was set under the rules that fail them.
@@ -84,13 +84,13 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
     const unproved = { ...parts.unproved!, converted }
     return { mayDrop: findings.mayDrop, ...kept, ...parts, cutsTimes: plan.cutsTimes, unproved, sources: pinned }
   }
-  // Release 0.10.0 computes the same rows as this one. It only stored too little about some inputs, or took a query that is refused now.
+  // A plan of 0.10.0 gives the same rows. It only says too little about some inputs, or has a query that is refused now.
   if (plan.compiler === undefined && plan.mergesUnions) return kept
   return 'this release compiles its query in another way, so its rows may change. Earlier ones converted fields that are copied now'
 }
 
 /** Whether a query reads a Protobuf field that declares a default, or a message that has one at any depth. */
-export function readsDefaults({ fields, named = fields, texts = [] }: SourcePlan, schemas: readonly KnownSchema[]): boolean {
+function readsDefaults({ fields, named = fields, texts = [] }: SourcePlan, schemas: readonly KnownSchema[]): boolean {
   const leaves = columnsOf(named).flatMap(column => (column.children.length === 0 ? [column.fields] : []))
   const paths = [...leaves, ...texts.flatMap(text => (text?.form === 'json' ? [text.path] : []))]
   return layoutsAmong(schemas).some(layout => {

@@ -85,7 +85,7 @@ export async function schemaGapsOf(
           `${name} is NULL in rows from an earlier release, where a consumer reads its declared default`,
           `starts_with(${templateAlias}, 'protobuf ') AND ${isOf(change)} AND ${lacksOne()}`,
           {
-            advice: common.advice || 'They get it when all brokers are upgraded.',
+            advice: common.advice || 'They get it from a backfill, which has yet to begin.',
           },
         )
     const named = at(column).flatMap(change => ('name' in change ? change : []))
@@ -142,7 +142,7 @@ function rowsOfOtherFormat(view: TopicView): string | null {
   return inFiles(view, file => stale.has(file))
 }
 
-/** Whether files that are not stale may lack declared defaults. They become stale only when a later release than 0.10.0 leads their table. */
+/** Whether files that are not stale may lack declared defaults. They become stale only when the leader has planned their backfill. */
 async function hasOldDefaults({ job, services: { layouts } }: Statement, { table, progress }: TopicView): Promise<boolean> {
   if (progress === null || typingOf(table.state!.metadata)?.rules !== undefined) return false
   const found = await job.unlessEnded(Promise.all(schemaKeysIn(table.files).map(key => layouts.byRef(parsedSchemaKey(key)!.ref))))

@@ -63,7 +63,7 @@ export function hasOwnLeaf(type: ColumnType): boolean {
   return type[0] === 'array' ? hasOwnLeaf(type[1]) : type[0] !== 'nullable' || hasOwnLeaf(type[2])
 }
 
-/** The `unprinted` fields of a record go into a second list, which release 0.10.0 ignores: it would print their defaults. */
+/** The `unprinted` fields of a record go into a second list. Such a field is printed only if an update has replaced its default. */
 export function printColumnLayout({ root, enums }: ColumnLayout, unprinted: readonly ColumnField[] = []): string {
   const left = new Set<unknown>(unprinted)
   // Leave out the objects (`Source`, `Filled`): only reading needs them.

@@ -127,7 +127,7 @@ export class Field {
     if (this.choice || this.#absentValue === null) return
     if (this.#isImplicit ? isZero(out.bytes, start, out.used) : isSame(this.#absentValue.bytes, out.bytes, start, out.used))
       out.used = before
-    // Release 0.10.0 never prints the field with the template of this style.
+    // The template of this style has the field only among the `unprinted` ones.
     else if (this.#hasDefault) throw malformed
   }
 

@@ -25,7 +25,7 @@ clusterTest('a new cluster has the highest level from its first entry on', async
   assert.deepEqual([level, keptUpTo], [clusterLevel, 1])
 })
 
-for (const release of [previousRelease, '0.10.1', '0.11.0', '1.0.0'])
+for (const release of [previousRelease, '0.11.1', '0.12.0', '1.0.0'])
   clusterTest(`a broker joins one of ${release} at once, and raises the level only as far as that release reads`, async cluster => {
     await clusterOf(cluster, rollbackLevel, { release })
     const startedMs = cluster.env.clock.monotonic()
@@ -34,11 +34,11 @@ for (const release of [previousRelease, '0.10.1', '0.11.0', '1.0.0'])
     assert.deepEqual([await cluster.liveIds(), (await cluster.state()).level], [[0, 1], rollbackLevel])
   })
 
-clusterTest('a running broker of 0.9.0 keeps its topics, also if it was idle, and the new one leaves at once', async cluster => {
-  const old = await cluster.add(0, { release: '0.9.0' })
+clusterTest('a running broker of 0.10.0 keeps its topics, also if it was idle, and the new one leaves at once', async cluster => {
+  const old = await cluster.add(0, { release: '0.10.0' })
   const topic = await old.createTopic()
   await cluster.pass(60_000)
-  await assert.rejects(cluster.add(1), { name: 'OldBrokerError', message: /^broker 0 runs 0\.9\.0, .* before 0\.10\.0$/ })
+  await assert.rejects(cluster.add(1), { name: 'OldBrokerError', message: /^broker 0 runs 0\.10\.0, .* before 0\.11\.0$/ })
   assert.deepEqual([await cluster.liveIds(), await old.broker.produce(topic, ['record'])], [[0], 'durable'])
 })
 
@@ -53,8 +53,8 @@ clusterTest('a refused start writes no level that the running broker cannot read
   assert.deepEqual([await cluster.liveIds(), (await cluster.state()).level], [[0], 2])
 })
 
-clusterTest('a killed broker of 0.9.0 is replaced, and its records are served', async cluster => {
-  const old = await cluster.add(0, { release: '0.9.0' })
+clusterTest('a killed broker of 0.10.0 is replaced, and its records are served', async cluster => {
+  const old = await cluster.add(0, { release: '0.10.0' })
   const topic = await old.createTopic()
   await cluster.produce([topic])
   old.kill()

@@ -16,10 +16,8 @@ const TABLES_AT_ONCE = 16
 interface ShardSize {
   readonly name: string
   readonly bytes: number
-  /** A broker of release 0.10.0 reports them only for a derived topic. */
-  readonly rows?: number | null
-  /** Not from a broker of an earlier release. */
-  readonly growth?: number | null
+  readonly rows: number | null
+  readonly growth: number | null
 }
 
 /**

@@ -35,12 +35,12 @@ export async function summarizeTopics({ topics: names }: Checked<Key>, context: 
     if (topic === null) return []
     const sizes = shards.get(name) ?? []
     const bytes = sizes.length === shardCount(topic) ? sizes.reduce((sum, shard) => sum + shard.bytes, 0) : null
-    const rows = bytes === null ? null : sumOrNull(sizes.map(shard => shard.rows ?? null))
+    const rows = bytes === null ? null : sumOrNull(sizes.map(shard => shard.rows))
     const records = Math.min(end - start, rows ?? Infinity)
     const retention = caller.may(onTopic('DESCRIBE_CONFIGS', name))
       ? retentionOf(withRetention(topic, parts.broker), parts.broker.config)
       : null
-    const growthBytesPerDay = bytes === null || retention === null ? null : sumOrNull(sizes.map(shard => shard.growth ?? null))
+    const growthBytesPerDay = bytes === null || retention === null ? null : sumOrNull(sizes.map(shard => shard.growth))
     const endOffsets = partitions === topic.partitions ? end : null
     return [{ name, kind: kindOf(topic), records, endOffsets, bytes, growthBytesPerDay, retention }]
   })

@@ -5,7 +5,7 @@ import { withDoubles } from '../../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, Query, QuerySource } from '../../../derive/calls.ts'
 import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import { unprovedOf } from '../../../derive/forms.ts'
-import { compilerMarks, elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
+import { compilerVersion, elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError, undefinedIfInvalid } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
@@ -108,7 +108,7 @@ async function compileTree(connection: DuckDBConnection, bound: Bound, { declare
     )
   const { cutsTimes, ...findings } = await findingsOf(bound, sources, declared)
   const unproved = unprovedOf(findings.constructs, castsBytes(statement.applications))
-  return { ...statement.compiled, ...compilerMarks, ...(cutsTimes && { cutsTimes }), unproved, sources, findings }
+  return { ...statement.compiled, compiler: compilerVersion, ...(cutsTimes && { cutsTimes }), unproved, sources, findings }
 }
 
 async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewriter, given: readonly QuerySource[]) {
