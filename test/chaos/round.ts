@@ -27,18 +27,12 @@ export class Round extends Run {
   /** The lines that were begun. */
   readonly played: string[] = []
   readonly #stage: Stage
-  readonly #beganOld: boolean
 
   constructor(stage: Stage, number: number, seed: number) {
     super(stage.world, seed, { main: stage.main, other: stage.other, firstNumber: number * NUMBERS })
     this.number = number
     this.#stage = stage
-    this.#beganOld = stage.isOld
     this.backupsKept = `${BACKUP_KEPT_MINUTES}m`
-  }
-
-  override get meetsOld(): boolean {
-    return this.#beganOld || this.#stage.isOld
   }
 
   owns(name: string): boolean {

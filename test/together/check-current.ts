@@ -29,8 +29,7 @@ export async function checkCurrent(run: Run, held: Held): Promise<void> {
     if (answer === null) return null
     const plain = await cluster.api('POST', '/sql', { sql: `SELECT * FROM current.${topic.name}` })
     const flaw = answer.warnings.find(warning => warning.includes('differs from'))
-    if (flaw !== undefined && !run.meetsOld && plain.body.code !== 'INCOMPLETE')
-      throw new Violation('a flawed current state is served', flaw)
+    if (flaw !== undefined && plain.body.code !== 'INCOMPLETE') throw new Violation('a flawed current state is served', flaw)
     const passing = answer.warnings.find(warning => PASSING.test(warning))
     if (passing !== undefined && topic.records.some(({ gone }) => gone === null)) throw new Violation('a passing warning stays', passing)
     return { ...answer, warnings: answer.warnings.filter(warning => !RETURNED.test(warning)) }
@@ -48,10 +47,7 @@ export async function checkCurrent(run: Run, held: Held): Promise<void> {
   const mayKeepColumns = topic.configs['bayou.value.format'] === 'bytes' && topic.records.some(({ gone }) => gone !== null)
   if (mayKeepColumns && rows.some(isNameless) && warnings.some(warning => warning.includes('NULL in its column')))
     return checkNoneErased(topic, rows)
-  // Without a table, the earlier release has a row for each partition of a key.
-  const isSpread = historiesOf(topic).some(history => new Set(history.map(({ partition }) => partition)).size > 1)
-  if (run.meetsOld && isSpread && !hasCurrentTable(topic)) return checkNoneErased(topic, rows)
-  checkRows(run, 'current in SQL', topic, rows, warnings)
+  checkRows('current in SQL', topic, rows, warnings)
   if (!hasCurrentTable(topic)) return
   await run.eventually(UPSERT_MS_MAX, async () => {
     const { current, currentFlaws = [] } = await cluster.get<Table>(`/topics/${topic.name}/table`)
@@ -59,7 +55,7 @@ export async function checkCurrent(run: Run, held: Held): Promise<void> {
     // SQL reads such rows from their messages, and other engines are told by a flaw.
     if (mayKeepColumns && stored.some(isNameless) && currentFlaws.some(flaw => flaw.includes('the format is bytes')))
       return checkNoneErased(topic, stored)
-    checkRows(run, 'the current-state table', topic, stored, warnings)
+    checkRows('the current-state table', topic, stored, warnings)
   })
 }
 
@@ -77,7 +73,7 @@ function checkNoneErased(topic: Topic, rows: readonly Row[]): void {
   if (erased !== undefined) throw new Violation('current in SQL has an erased record', described(topic, erased))
 }
 
-function checkRows(run: Run, reader: string, topic: Topic, rows: readonly Row[], warnings: readonly string[]): void {
+function checkRows(reader: string, topic: Topic, rows: readonly Row[], warnings: readonly string[]): void {
   const said = `; warnings: ${JSON.stringify(warnings)}`
   const mayLack = topic.configs['bayou.value.format'] !== 'auto' || warnings.length > 0
   const present = rows.map(row => {
@@ -94,7 +90,6 @@ function checkRows(run: Run, reader: string, topic: Topic, rows: readonly Row[],
     const [row, second] = present.filter(record => history.includes(record))
     if (second !== undefined) throw new Violation(`${reader} has a key twice`, described(topic, second) + said)
     const allowed = allowedOf(history, hasTable)
-    if (run.meetsOld && hasTable && history.some(({ gone }) => gone === 'erased')) allowed.push(undefined)
     if (allowed.includes(row)) continue
     const what = row === undefined ? 'lacks a key' : row.gone === 'erased' ? 'has an erased record' : 'has a deleted or outdated row'
     const wanted = allowed.map(record => (record === undefined ? 'none' : described(topic, record))).join(' or ')

@@ -36,7 +36,7 @@ export async function checkDerived(run: Run, held: Held): Promise<void> {
     const mayFail = one.isCompacted && (!one.isWhole || topic.records.some(lacksKey))
     if (chain !== null && (await caughtUp(run, cluster, name)).failed !== 0 && !mayFail)
       throw new Violation('records of a derived topic have failed', JSON.stringify(await cluster.get(`/derived-topics/${name}/errors`)))
-    if (chain === null && one.restored === undefined) await run.eventually(20_000, () => checkWarned(run, cluster, name))
+    if (chain === null && one.restored === undefined) await run.eventually(20_000, () => checkWarned(cluster, name))
     const rows = Map.groupBy(await rowsOf(cluster, name), ({ timestamp }) => timestamp)
     age(topic, run.nowMs)
     for (const record of topic.records) {
@@ -125,9 +125,8 @@ function caughtUp(run: Run, cluster: Cluster, name: string): Promise<Status> {
   })
 }
 
-async function checkWarned(run: Run, cluster: Cluster, name: string): Promise<void> {
-  const { body } = await cluster.api<{ warnings?: string[] }>('POST', '/sql', { sql: `SELECT count(*) FROM ${name}` })
-  const said = body.code === 'INCOMPLETE' ? body.error : run.meetsOld ? body.warnings?.join('\n') : undefined
-  if (!/may lack rows|rows may be missing/.test(said ?? ''))
+async function checkWarned(cluster: Cluster, name: string): Promise<void> {
+  const { body } = await cluster.api<object>('POST', '/sql', { sql: `SELECT count(*) FROM ${name}` })
+  if (body.code !== 'INCOMPLETE' || !/may lack rows|rows may be missing/.test(body.error!))
     throw new Violation('SQL does not refuse a derived topic that gets no rows', `${name}: ${JSON.stringify(body)}`)
 }

@@ -13,9 +13,6 @@ export interface Answer<Body = unknown> {
   readonly wasRepeated: boolean
 }
 
-/** The earlier release refuses these options, and acts as if it had them. */
-const NEW_OPTIONS = { allowIncomplete: undefined, asEvents: undefined }
-
 export class Cluster {
   readonly store: string
   readonly backups: string
@@ -101,9 +98,7 @@ export class Cluster {
     const { clock } = this.#world
     const untilMs = clock.monotonic() + GIVE_UP_MS
     for (let attempt = 0; ; attempt++) {
-      const broker = this.anyBroker()
-      const known = broker?.isOld === true && body !== undefined ? { ...body, ...NEW_OPTIONS } : body
-      const { status, text } = await send(broker?.httpPort, method, path, known)
+      const { status, text } = await send(this.anyBroker()?.httpPort, method, path, body)
       if (status < 500) return { isDone: status < 300, status, body: JSON.parse(text) as Answer<Body>['body'], wasRepeated: attempt > 0 }
       // The registry answers with 500 when it cannot reach the store.
       if ((status === 500 && path.startsWith('/api')) || clock.monotonic() > untilMs)

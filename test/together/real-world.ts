@@ -25,6 +25,7 @@ export interface RealProcess extends Process {
   readonly store: string
   readonly pid: number
   readonly machine: Machine
+  /** Whether it runs an earlier release. */
   readonly isOld: boolean
 }
 

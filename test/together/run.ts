@@ -184,11 +184,6 @@ export class Run {
     return false
   }
 
-  /** Whether brokers of the earlier release take part, or did. They warn where this one refuses, and an erasure may remove a key's row. */
-  get meetsOld(): boolean {
-    return false
-  }
-
   refuse(what: string, why: string): void {
     const key = `${what}: ${why
       .replaceAll(/\S*[\d/]\S*/g, '_')

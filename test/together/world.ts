@@ -9,8 +9,6 @@ export interface Process {
   readonly nodeId: number
   readonly kafkaPort: number
   readonly httpPort: number
-  /** Whether it runs an earlier release. */
-  readonly isOld?: boolean
   /** Resolves when it has ended, for whatever reason. */
   readonly ended: Promise<unknown>
   kill(): Promise<void>

@@ -109,15 +109,13 @@ function chosen({ backups }: Run, which: string): Backup | undefined {
 export async function restoreAsAdvised(run: Run, ...args: string[]): ReturnType<Run['command']> {
   const flag = '--allow-incomplete-erasures'
   const first = await run.command('backup', 'restore', ...args)
-  if (first.code === 0 && !run.meetsOld && /erasures? .* (is|are) /.test(first.said))
-    throw new Violation('a restore goes on in spite of a gap', first.said)
+  if (first.code === 0 && /erasures? .* (is|are) /.test(first.said)) throw new Violation('a restore goes on in spite of a gap', first.said)
   return first.said.includes(flag) ? await run.command('backup', 'restore', ...args, flag) : first
 }
 
 /** Returns the warnings, or null if the restore is refused. */
 async function restore(run: Run, { id, of }: Backup, into: Cluster, aging: string, flags: readonly string[]): Promise<string | null> {
   const options = ['--store', into.store, '--id', id, ...flags, ...(aging === 'aged' ? [] : ['--keep-records'])]
-  if (run.meetsOld && into !== of) options.push('--erasures-from', of.store)
   const { code, said } = await restoreAsAdvised(run, of.backups, ...options)
   if (code !== 0) run.refuse('restore', said)
   return code === 0 ? said : null

@@ -96,8 +96,7 @@ async function erase(run: Run, { cluster, topic }: Held, person: string, by: str
   const key = isOfDatabase ? JSON.stringify({ id: person }) : person
   const history = topic.records.filter(record => record.person === person)
   const last = history.findLast(({ gone }) => gone !== 'erased')
-  if (by === 'newest' && (run.meetsOld || last?.fields == null || last.gone !== null || history.some(({ isDoubtful }) => isDoubtful)))
-    return
+  if (by === 'newest' && (last?.fields == null || last.gone !== null || history.some(({ isDoubtful }) => isDoubtful))) return
   const prefix = isOfDatabase ? 'after.' : ''
   const ofFields = by === 'newest' ? `${prefix}n::BIGINT = ${last!.fields!.n}` : `${prefix}note LIKE 'note-${person}-%'`
   const condition = isByKey ? { keys: [key] } : { where: by === 'whereKey' ? `hex("key") = hex('${key}')` : ofFields }
