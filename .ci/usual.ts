@@ -7,6 +7,12 @@ import type { Suite } from './stage.ts'
 
 /** The slow files that do not fit into the hour, and run only with `--all`. None tests the log, the cluster, groups or transactions. */
 export const postponed: readonly string[] = [
+  'test/releases/round-trip.slow.ts',
+  'test/releases/other-stores.slow.ts',
+  'test/releases/stopped-plans.slow.ts',
+  'test/releases/columns.slow.ts',
+  'test/releases/inherited.slow.ts',
+  'test/releases/updated-rows.slow.ts',
   'test/helm/upgrades.slow.ts',
   'test/stores/administered.slow.ts',
   'test/package/image.slow.ts',

@@ -26,19 +26,15 @@ describe(`the chart values of ${lastRelease.name}`, { skip: noHelm, concurrency:
       const work = mkdtempSync(join(tmpdir(), 'bayou-chart-'))
       t.after(() => rmSync(work, { recursive: true }))
       const defaults = join(folderOf(lastRelease), 'helm', 'bayou', 'values.yaml')
-      // These values have a load balancer without authentication, which needs the upgrade step of 0.11.0.
       const given = valuesOf(join(folder, file))
-      const isOpen = file === 'autoscaled.yaml' && !JSON.stringify(given).includes('loadBalancerSourceRanges')
-      if (isOpen) await assert.rejects(render(join(folder, file)), /Set external\.loadBalancerSourceRanges/)
-      const step = isOpen ? ['external.loadBalancerSourceRanges={0.0.0.0/0}'] : []
-      assert.ok((await render(join(folder, file), ...step)).config.store !== '')
+      assert.ok((await render(join(folder, file))).config.store !== '')
 
       // --reuse-values renders the new templates with the values.yaml of the old chart.
       cpSync(chart, join(work, 'chart'), { recursive: true })
       cpSync(defaults, join(work, 'chart', 'values.yaml'))
-      const reused = await renderChart(join(work, 'chart'), join(folder, file), ...step)
+      const reused = await renderChart(join(work, 'chart'), join(folder, file))
       writeFileSync(join(work, 'all.yaml'), stringify(merged(valuesOf(defaults), given)))
-      assert.deepEqual(reused.manifests, (await render(join(work, 'all.yaml'), ...step)).manifests)
+      assert.deepEqual(reused.manifests, (await render(join(work, 'all.yaml'))).manifests)
     })
   }
 })

@@ -1,8 +1,8 @@
-/** Tables of ordinary JSON and Protobuf through an upgrade from release 0.10.0, which typed them by other rules, and through a rollback. */
+/** Tables of ordinary JSON and Protobuf through an upgrade from release 0.10.0, which typed them by other rules. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { httpClient } from '../../src/contract/http-client.ts'
-import { caughtUp, consumed, create, send, statusWhen } from '../derive/support.ts'
+import { consumed, create, send } from '../derive/support.ts'
 import { withId } from '../schemas/messages.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
@@ -22,15 +22,8 @@ const trip = withId(1, Buffer.from([0, 8, 1, 34, 0]))
 const events = ['1', '2', '"30"'].map(n => `{"at":"2026-03-01 12:30:00","n":${n},"share":0.50000000000000000000001}`)
 const plain = '{"id":9007199254740993,"n":3,"day":"2026-03-01"}'
 const texts = '{"id":"1.10","n":"12e3","day":"2026-03-01 10:00:00"}'
-/** 0.10.0 would drop a row, write NULL for a default, leave out a new member, and cut off nanoseconds. */
-const guarded = {
-  filtered: 'SELECT number FROM trips WHERE seats = 7',
-  copied: 'SELECT stops FROM trips',
-  converted: 'SELECT CASE WHEN n > 0 THEN who END AS who FROM visits',
-  shifted: 'SELECT seen + INTERVAL 1 HOUR AS seen FROM visits',
-}
 
-test('columns through an upgrade from 0.10.0 and a rollback', async t => {
+test('columns through an upgrade from 0.10.0', async t => {
   const store = await freshStore()
   let broker: TestBroker | undefined
   t.after(async () => {
@@ -42,8 +35,7 @@ test('columns through an upgrade from 0.10.0 and a rollback', async t => {
     broker = await startTestBroker({ store, args: ['--sql-timeout-ms=150000', '--lane-retention-bytes=0'], ...options })
     return httpClient({ url: broker.http })
   }
-  const old = { program: programOf(releaseNamed('0.10.0')) }
-  let api = await start(old)
+  let api = await start({ program: programOf(releaseNamed('0.10.0')) })
   const rows = async (sql: string) => (await api.call('POST /sql', { sql })).rows
   const typesOf = (topic: string) => rows(`SELECT DISTINCT typeof("at"), typeof(n), typeof(share) FROM ${topic}`)
   await fetch(`${broker!.http}/subjects/trips-value/versions`, {
@@ -59,7 +51,6 @@ test('columns through an upgrade from 0.10.0 and a rollback', async t => {
 
   api = await start()
   await create(api, 'fresh', events)
-  await create(api, 'trips', [trip])
   for (const topic of ['raw', 'typed']) await send(api, topic, events)
   await send(api, 'trips_schema', [trip])
 
@@ -90,26 +81,9 @@ test('columns through an upgrade from 0.10.0 and a rollback', async t => {
     assert.deepEqual(await rows(`${defaults} trips_schema WHERE "offset" = 1`), expected)
   })
 
-  await create(api, 'visits', [{ n: 1, who: { name: 'ann' }, seen: '2026-03-01T10:00:00Z' }])
-  for (const [name, sql] of Object.entries({ ...guarded, numbers: 'SELECT number FROM trips' }))
-    await api.call('POST /derived-topics', { name, sql })
-
-  await t.test('consumers get every byte after a rollback', async () => {
-    api = await start(old)
-    assert.deepEqual(await consumed(broker!, 'fresh'), events)
+  await t.test('consumers get every byte', async () => {
     assert.deepEqual(await consumed(broker!, 'typed'), [...events, ...events])
     assert.deepEqual(await consumed(broker!, 'kept_auto'), [plain, plain, plain, texts, '{"n":"30"}'])
-    for (const topic of ['trips', 'trips_auto']) assert.deepEqual(await consumed(broker!, topic), [String(trip)])
-    assert.deepEqual(await rows('SELECT count("at"), sum(n), sum(share) FROM fresh'), [[3, 33, 1.5]])
-  })
-
-  await t.test('0.10.0 runs no query whose rows it would get wrong', async () => {
-    await send(api, 'trips', [trip])
-    await send(api, 'visits', [{ n: 1, who: { name: 'bob', age: 3 }, seen: '2026-03-01T10:00:00.123456789Z' }])
-    await caughtUp(api, 'numbers')
-    for (const name of Object.keys(guarded)) {
-      const { problem } = await statusWhen(api, name, status => status.lag === 0 || /newer/.test(status.problem))
-      assert.match(String(problem), /a newer release has compiled its query/, name)
-    }
+    assert.deepEqual(await consumed(broker!, 'trips_auto'), [String(trip)])
   })
 })

@@ -30,7 +30,7 @@ export async function partitionsOf({ broker, side }: Site, topic: string): Promi
   }
 }
 
-async function ownConfigs({ side }: Site, name: string): Promise<Record<string, string>> {
+export async function ownConfigs({ side }: Site, name: string): Promise<Record<string, string>> {
   const request = { resources: [{ type: kafkajs.ConfigResourceTypes.TOPIC, name }], includeSynonyms: false }
   const { configEntries } = (await side.admin.describeConfigs(request)).resources[0]!
   const own = configEntries.filter(({ configSource }) => configSource === kafkajs.ConfigSource.TOPIC_CONFIG)

@@ -7,7 +7,6 @@ import { describe, test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { output } from '../cli/support.ts'
 import { withId } from '../schemas/messages.ts'
-import { patiently } from '../support/broker.ts'
 import { DeltaReader, noDeltaReaders } from '../support/delta-reader.ts'
 import { lastRelease } from './releases.ts'
 import { PAYMENTS, auto, payment } from './scene.ts'
@@ -30,7 +29,7 @@ function sitesOf(t: TestContext) {
   }
 }
 
-/** One key under two schema ids is one row for this release, and two rows for the last, which upserts in turn 2. */
+/** One key under two schema ids stays one row, whichever release upserts. */
 async function useKeyIds(site: Site, turn: number): Promise<void> {
   const keyOf = async (doc: string): Promise<Buffer> => {
     const schema = JSON.stringify({ type: 'record', name: 'Key', doc, fields: [{ name: 'id', type: 'int' }] })
@@ -38,12 +37,9 @@ async function useKeyIds(site: Site, turn: number): Promise<void> {
   }
   const [first, second] = [await keyOf('first'), await keyOf('second')]
   if (turn === 1) await site.side.create('users', 1, { 'bayou.current.table': 'true' })
-  if (turn < 3) {
-    await site.side.send('users', ...(turn === 1 ? [first, second] : [second]).map(key => ({ ...payment('ann', turn), key })))
-    return await site.expectTable('current/users', 'SELECT count(*), max(amount) FROM {}', [[turn, turn]])
-  }
-  await assert.rejects(site.api.call('POST /sql', { sql: 'FROM current.users' }), /several schema ids/)
-  await patiently('the flaw', async () => (await site.api.call('GET /topics/:topic/table', { topic: 'users' })).currentFlaws.length > 0)
+  await site.side.send('users', ...(turn === 1 ? [first, second] : [second]).map(key => ({ ...payment('ann', turn), key })))
+  await site.expectTable('current/users', 'SELECT count(*), max(amount) FROM {}', [[1, turn]])
+  assert.deepEqual((await site.api.call('POST /sql', { sql: 'SELECT amount FROM current.users' })).rows, [[turn]])
 }
 
 describe(`the features of ${lastRelease.name}`, { concurrency: true, skip: noDeltaReaders }, () => {
@@ -55,7 +51,7 @@ describe(`the features of ${lastRelease.name}`, { concurrency: true, skip: noDel
       if (turn === 0) await site.side.create('payments', 1, { ...auto, 'bayou.current.table': 'true' })
       await site.side.send('payments', payment(`large-${turn}`, 10 + turn, { note: 'x' }), payment('small', turn, { note: 'x' }))
       const names = ['large', 'later'].slice(0, turn + 1)
-      const sql = `SELECT * EXCLUDE (note)${age === 'new' ? ', NULL AS key' : ''} FROM payments WHERE amount > 5`
+      const sql = `SELECT * EXCLUDE (note), ${age === 'new' ? 'NULL AS key' : 'key'} FROM payments WHERE amount > 5`
       if (turn < names.length) await site.derive(names[turn]!, sql)
       rows.push([`large-${turn}`, 10 + turn])
       await site.expectTable('topics/large', PAYMENTS, rows)
@@ -69,9 +65,8 @@ describe(`the features of ${lastRelease.name}`, { concurrency: true, skip: noDel
           rows.map(([name]) => (topic === 'large' ? name : null)),
         )
       }
-      // The last release would write a tombstone for each key that this filter rejects, so it must not run it.
       if (turn === 1) await site.derive('keyed', 'SELECT key, name, amount FROM payments WHERE amount > 5', { skipFiltered: false })
-      if (age === 'new') assert.deepEqual(await site.derived('keyed'), values)
+      if (turn > 0) assert.deepEqual(await site.derived('keyed'), values)
       if (turn > 0) await useKeyIds(site, turn)
       assert.deepEqual(site.errors, [])
       await site.end('kill')

@@ -1,6 +1,6 @@
 /**
  * A fixture is one archive for each release. Its folders `stopped` and `killed` have the same clusters after an orderly stop and after
- * kill -9, and expected.json has what the release itself has read from them. make-fixture.ts makes one, and stores.slow.ts opens all.
+ * kill -9, and expected.json has what the release itself has read from them. make-fixture.ts makes one, and stores.ts opens them.
  */
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-/** Tables that the previous release has typed by a setting keep their columns without it. */
+/** Topics of release 0.10.0 keep the format and the retention that its settings gave them, although their records state neither. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { test } from 'node:test'
@@ -9,11 +9,12 @@ import { withId } from '../schemas/messages.ts'
 import { RestClient } from '../schemas/support.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
-import { lastRelease, programOf } from './releases.ts'
+import { programOf, releaseNamed } from './releases.ts'
 
 const run = promisify(execFile)
+const program = programOf(releaseNamed('0.10.0'))
 
-test(`a table that ${lastRelease.name} has typed keeps its columns without the setting, and a rollback works`, async t => {
+test('a table that 0.10.0 has typed keeps its columns without the setting', async t => {
   const store = await freshStore()
   const brokers: TestBroker[] = []
   t.after(async () => {
@@ -22,7 +23,7 @@ test(`a table that ${lastRelease.name} has typed keeps its columns without the s
   })
   const start = async (nodeId: number, isOld: boolean, ...own: string[]) => {
     const args = [`--node-id=${nodeId}`, '--sql-timeout-ms=150000', '--auto-leader-rebalance-enable=false', ...own]
-    const old = { program: programOf(lastRelease), args: [...args, '--table-value-format=auto', '--log-retention-ms=-1'] }
+    const old = { program, args: [...args, '--table-value-format=auto', '--log-retention-ms=-1'] }
     brokers.push(await startTestBroker({ store, args, ...(isOld && old) }))
     return { ...brokers.at(-1)!, api: httpClient({ url: brokers.at(-1)!.http }) }
   }
@@ -35,28 +36,23 @@ test(`a table that ${lastRelease.name} has typed keeps its columns without the s
   const old = await start(0, true)
   await old.api.call('POST /topics', { name: topic, partitions: 1 })
   assert.deepEqual(await sumAfter(old, 3.5), [3.5])
+  await old.stop()
 
   await assert.rejects(start(1, false), /the broker ended with [12]/)
   const fresh = await start(1, false, '--log-retention-ms=-1')
-  const { findings } = await fresh.api.call('GET /doctor', {})
-  assert.ok(findings.some(({ id }) => id === 'cluster.settings'))
-  await old.stop()
   await eventually('the format', async () =>
     JSON.stringify(await fresh.api.call('GET /topics/:topic/table/preview', { topic })).includes('"format":"auto"'),
   )
   assert.deepEqual(await sumAfter(fresh, 10), [13.5])
-  assert.ok(fresh.log.some(({ msg }) => String(msg).includes('disagree')))
   await fresh.stop()
 
   const bare = await start(1, false)
   const [summary] = (await bare.api.call('POST /topic-summaries', { topics: [topic] })).topics
   assert.deepEqual(summary!.retention, { ms: null, bytes: null, isCompacted: false })
-  await bare.stop()
-
-  assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
+  assert.deepEqual(await sumAfter(bare, 100), [113.5])
 })
 
-test(`a new broker knows the seven days and the absent defaults of a topic that ${lastRelease.name} leads`, async t => {
+test('a new broker knows the seven days and the absent defaults of a topic of 0.10.0', async t => {
   const store = await freshStore()
   const brokers: TestBroker[] = []
   t.after(async () => {
@@ -68,7 +64,7 @@ test(`a new broker knows the seven days and the absent defaults of a topic that 
     brokers.push(await startTestBroker({ store, args, ...options }))
     return httpClient({ url: brokers.at(-1)!.http })
   }
-  const old = await start(0, { program: programOf(lastRelease) })
+  const old = await start(0, { program })
   for (const [topic, configs] of Object.entries({ accounts: { 'cleanup.policy': 'compact' }, events: {} })) {
     await old.call('POST /topics', { name: topic, partitions: 1, configs })
     await old.call('POST /topics/:topic/records', { topic, records: [{ key: 'k', value: 'v' }] })
@@ -77,6 +73,7 @@ test(`a new broker knows the seven days and the absent defaults of a topic that 
   await new RestClient(brokers[0]!.http).ok('POST /subjects/trips-value/versions', { schemaType: 'PROTOBUF', schema })
   await create(old, 'trips', [withId(1, Buffer.from([0, 8, 1]))], { 'bayou.value.format': 'auto' })
   await old.call('POST /sql', { sql: 'FROM trips' })
+  await brokers[0]!.stop()
   const fresh = await start(1)
   const apply = async (name: string, configs: object): Promise<string> =>
     JSON.stringify(await fresh.call('POST /declarations', { text: JSON.stringify({ topics: [{ name, configs }] }), dryRun: true }))
@@ -84,14 +81,14 @@ test(`a new broker knows the seven days and the absent defaults of a topic that 
   assert.doesNotMatch(await apply('events', { 'retention.ms': String(30 * 86_400_000) }), /would delete records/)
   const [summary] = (await fresh.call('POST /topic-summaries', { topics: ['events'] })).topics
   assert.equal(summary!.retention!.ms, 7 * 86_400_000)
-  await assert.rejects(
-    fresh.call('POST /sql', { sql: 'SELECT seats FROM trips' }),
-    /reads its declared default, as at partition 0, offset 0/,
-  )
   assert.deepEqual((await fresh.call('POST /sql', { sql: 'SELECT number FROM trips' })).rows, [[1]])
+  // Until the backfill has ended, the query is refused. It never reads NULL.
+  const refused = (error: Error): null => (assert.match(error.message, /reads its declared default/), null)
+  const { rows } = await eventually('the backfill', () => fresh.call('POST /sql', { sql: 'SELECT seats FROM trips' }).catch(refused))
+  assert.deepEqual(rows, [[7]])
 })
 
-test(`a restored backup of ${lastRelease.name} keeps the retention that the settings of its cluster gave`, async t => {
+test('a restored backup of 0.10.0 keeps the retention that the settings of its cluster gave', async t => {
   const [store, target, restored] = [await freshStore(), await freshStore(), await freshStore()]
   const brokers: TestBroker[] = []
   t.after(async () => {
@@ -99,12 +96,12 @@ test(`a restored backup of ${lastRelease.name} keeps the retention that the sett
     await Promise.all([store, target, restored].map(removeStore))
   })
   const args = ['--log-retention-ms=-1', '--log-cleanup-policy=compact,delete']
-  brokers.push(await startTestBroker({ store, program: programOf(lastRelease), args }))
+  brokers.push(await startTestBroker({ store, program, args }))
   const old = httpClient({ url: brokers[0]!.http })
   await old.call('POST /topics', { name: 'events', partitions: 1 })
   await old.call('POST /topics', { name: 'clicks', partitions: 1, configs: { 'retention.ms': '86400000' } })
   await brokers[0]!.stop()
-  await run(process.execPath, [programOf(lastRelease), 'backup', 'create', target, '--store', store])
+  await run(process.execPath, [program, 'backup', 'create', target, '--store', store])
   await run(process.execPath, ['bin/bayou.js', 'backup', 'restore', target, '--store', restored])
 
   brokers.push(await startTestBroker({ store: restored }))

@@ -11,13 +11,13 @@ import { root } from '../support/source-scan.ts'
 import { contentsOf } from './contents.ts'
 import { fixtureOf, pack } from './fixture.ts'
 import { isSince, releaseNamed } from './releases.ts'
-import type { Scene, World } from './scene.ts'
-import { scenes } from './scenes/all.ts'
+import type { World } from './scene.ts'
+import { scenesOf, writeScenes } from './scenes/all.ts'
 import { backUp, beginErasure } from './scenes/copies.ts'
 import { Site } from './site.ts'
 
 const release = releaseNamed(process.argv[2] ?? '')
-const played = scenes.filter(({ since, until = release.name }) => isSince(release, since) && isSince(releaseNamed(until), release.name))
+const played = scenesOf(release)
 /** Iceberg metadata and backups have the address of their store, so it is the same on every machine. */
 const work = `/tmp/bayou-fixture-${release.name}`
 const folder = join(work, 'cluster')
@@ -36,17 +36,8 @@ async function start(flushMs: number): Promise<World & { sites: Site[] }> {
   return { main, second: second!, release, sites: [main, second ?? []].flat() }
 }
 
-const notes: Record<string, unknown> = {}
 const first = await start(200)
-
-async function write(some: readonly Scene[]): Promise<void> {
-  for (const scene of some) {
-    notes[scene.name] = await scene.write(first)
-    console.log(`${release.name}: ${scene.name}`)
-  }
-}
-
-await Promise.all([write(played.filter(({ isSlow }) => isSlow)), write(played.filter(({ isSlow }) => !isSlow))])
+const notes = await writeScenes(played, first)
 for (const site of first.sites) await site.end('stop')
 
 const last = await start(3_600_000)

@@ -1,6 +1,6 @@
-/** The releases. The stores of all are in fixtures/. Tests run only the program of the last, which is unpacked from the history into the cache. */
+/** The releases. The stores of all are in fixtures/. A program that a test runs is unpacked from the history into the cache. */
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, renameSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { root } from '../support/source-scan.ts'
@@ -23,6 +23,7 @@ export const releases: readonly Release[] = [
   { name: '0.8.0', commit: '3b774a54' },
   { name: '0.9.0', commit: '139af8cf' },
   { name: '0.10.0', commit: '5bc55c58' },
+  { name: '0.11.0', commit: 'd49f18d6' },
 ]
 
 export const lastRelease: Release = releases.at(-1)!
@@ -49,7 +50,9 @@ export function folderOf({ commit }: Release): string {
   execFileSync('tar', ['-x'], { cwd: aside, input: archive })
   // Without scripts no second Node is installed. The release runs on this one.
   execFileSync('npm', ['ci', '--omit=dev', '--ignore-scripts', '--loglevel=error'], { cwd: aside })
-  renameSync(aside, folder)
+  // Another test may have installed it meanwhile.
+  if (existsSync(folder)) rmSync(aside, { recursive: true })
+  else renameSync(aside, folder)
   return folder
 }
 

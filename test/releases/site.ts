@@ -1,7 +1,6 @@
 /** A broker on a store of a fixture, with its clients. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { httpClient } from '../../src/contract/http-client.ts'
 import type { Api } from '../../src/contract/routes.ts'
@@ -18,8 +17,13 @@ import type { Release } from './releases.ts'
 
 const CENTURY_MS = 100 * 365 * 86_400_000
 /** The working directory of a broker. Its store keeps some addresses for good, and these must stay right when the fixture is unpacked. */
-export const OWN_FOLDER = '/proc/self/cwd'
+const OWN_FOLDER = '/proc/self/cwd'
 const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --import=${import.meta.resolve('./neutral-host.js')}`
+
+const isLocal = (folder: string): boolean => !folder.startsWith('s3://')
+
+/** The address by which a broker knows the `folder` of its site. */
+export const ownFolderOf = (folder: string): string => (isLocal(folder) ? OWN_FOLDER : folder)
 
 /** With the first release that has each. Nothing in a fixture may expire. */
 const settings: Readonly<Record<string, readonly string[]>> = {
@@ -40,7 +44,7 @@ const settings: Readonly<Record<string, readonly string[]>> = {
 }
 
 export interface SiteOptions {
-  /** Has the stores of the fixture. */
+  /** Has the stores of the fixture: a path, or an `s3://` address. */
   readonly folder: string
   /** The second cluster has settings that would change all topics of the main one. It is also the source of the link. */
   readonly name: 'main' | 'second' | 'restored'
@@ -75,11 +79,12 @@ export class Site {
   static async start(options: SiteOptions): Promise<Site> {
     const { folder, name, release, args = [], source, flushMs = 200 } = options
     const known = Object.entries(settings).flatMap(([since, flags]) => (isSince(release ?? lastRelease, since) ? flags : []))
-    const attach = isSince(release ?? lastRelease, 'f4b097e') ? [`--attach-allow=${OWN_FOLDER}/lake,${join(folder, 'lake')}`] : []
-    const lanes = name === 'second' ? [`--lane-store=${OWN_FOLDER}/second-lanes`] : []
+    const own = ownFolderOf(folder)
+    const attach = isSince(release ?? lastRelease, 'f4b097e') ? [`--attach-allow=${own}/lake,${folder}/lake`] : []
+    const lanes = name === 'second' ? [`--lane-store=${own}/second-lanes`] : []
     const broker = await startTestBroker({
-      store: join(name === 'second' ? OWN_FOLDER : folder, name),
-      cwd: folder,
+      store: `${name === 'second' ? own : folder}/${name}`,
+      ...(isLocal(folder) && { cwd: folder }),
       args: [...known, ...attach, ...lanes, `--table-flush-interval-ms=${flushMs}`, ...args],
       env: {
         NODE_OPTIONS,
@@ -87,7 +92,7 @@ export class Site {
       },
       ...(release !== undefined && { program: programOf(release) }),
     })
-    return new Site({ ...broker, store: join(folder, name) }, options)
+    return new Site({ ...broker, store: `${folder}/${name}` }, options)
   }
 
   get errors(): unknown[] {
@@ -101,7 +106,8 @@ export class Site {
 
   /** Runs a command of the broker's own release. */
   async command(line: string): Promise<string> {
-    const variables = { BAYOU_URL: this.broker.http, BAYOU_BROKER: this.broker.address }
+    const ofStore = Object.fromEntries(Object.entries(process.env).filter(([name]) => name.startsWith('AWS_'))) as Record<string, string>
+    const variables = { ...ofStore, BAYOU_URL: this.broker.http, BAYOU_BROKER: this.broker.address }
     if (this.#release === undefined) return await output(variables, line)
     const args = [programOf(this.#release), ...line.split(' ')]
     return (await promisify(execFile)(process.execPath, args, { env: { ...process.env, ...variables, NODE_OPTIONS } })).stdout
@@ -110,7 +116,8 @@ export class Site {
   /** Waits for a response without a warning of a backfill. */
   sql(sql: string): Promise<{ rows: unknown[][]; warning: string }> {
     return patiently(`the end of the backfill for ${sql}`, async () => {
-      const { rows, warnings } = await this.api.call('POST /sql', { sql, ...(this.#release === undefined && { allowIncomplete: true }) })
+      const refuses = isSince(this.#release ?? lastRelease, '0.11.0')
+      const { rows, warnings } = await this.api.call('POST /sql', { sql, ...(refuses && { allowIncomplete: true }) })
       return warnings.some(warning => warning.includes('backfill')) ? null : { rows, warning: warnings.join() }
     })
   }
@@ -129,7 +136,7 @@ export class Site {
     for (const engine of engines) {
       let found: unknown
       const isThere = async (): Promise<boolean> => {
-        found = await this.reader.query(engine, join(this.broker.store, table), sql).catch(String)
+        found = await this.reader.query(engine, `${this.broker.store}/${table}`, sql).catch(String)
         return JSON.stringify(found) === JSON.stringify(rows)
       }
       await patiently(`${table} in ${engine}`, isThere, 300_000).catch((error: Error) => assert.deepEqual(found, rows, error.message))

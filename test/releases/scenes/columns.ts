@@ -1,8 +1,10 @@
 /** Typed columns whose rules have changed, and current-state tables. */
 import assert from 'node:assert/strict'
-import { create, send } from '../../derive/support.ts'
+import { consumed, create, send } from '../../derive/support.ts'
+import { lastRelease } from '../releases.ts'
 import { PAYMENTS, auto, payment } from '../scene.ts'
 import type { Scene } from '../scene.ts'
+import type { Site } from '../site.ts'
 
 export const currentState: Scene<null> = {
   name: 'current-state tables',
@@ -99,5 +101,41 @@ export const repeatedFields: Scene<null> = {
       assert.match(first.warnings.join(), /^The condition matches 10 rows only on the first value/)
     }
     assert.deepEqual(await main.sql('SELECT sum(req.ids[1]) FROM twice_auto'), { rows: [[90]], warning: '' })
+  },
+}
+
+/** They have the names of the record's columns, a local time, an amount in quotes, names in two cases, an early `[]`, and PHP's escapes. */
+const readings = [
+  String.raw`{"timestamp":"2026-03-01T10:00:00Z","value":3,"seen":"2026-03-01 12:30:00","price":"99.95","userId":1,"tags":[],"url":"a\/b"}`,
+  String.raw`{"timestamp":"2026-03-01T11:00:00Z","value":4,"seen":"2026-03-01 13:30:00","price":"10.50","userid":2,"tags":["x"],"url":"c\/d"}`,
+]
+const SEEN = 'SELECT value_timestamp AS measured, seen, price FROM readings'
+
+/** The names and types of all columns, as another engine finds them once the table has so many rows. */
+async function columnsOf(site: Site, topic: string, count: number): Promise<unknown> {
+  assert.deepEqual((await site.sql(`SELECT count(seen) FROM ${topic}`)).rows, [[count]])
+  await site.expectTable(`topics/${topic}`, 'SELECT count(seen) FROM {}', [[count]])
+  return await site.reader.query('duckdb', `${site.broker.store}/topics/${topic}`, 'SELECT DISTINCT typeof(whole) FROM {} whole')
+}
+
+export const keptColumns: Scene<{ columns: unknown; derived: unknown[] }> = {
+  name: 'columns keep their names and types',
+  since: '0.11.0',
+  async write({ main }) {
+    await create(main.api, 'readings', readings)
+    const columns = await columnsOf(main, 'readings', 2)
+    await main.derive('readings_seen', SEEN)
+    return { columns, derived: await main.derived('readings_seen') }
+  },
+  async goOn({ main, release }, { columns, derived }) {
+    await send(main.api, 'readings', readings)
+    assert.deepEqual(await columnsOf(main, 'readings', 4), columns)
+    assert.deepEqual(await consumed(main.broker, 'readings'), [...readings, ...readings])
+    await main.derive('readings_again', SEEN)
+    for (const name of ['readings_seen', 'readings_again']) assert.deepEqual(await main.derived(name), [...derived, ...derived], name)
+    if (release !== lastRelease) return
+    // The cluster can still be rolled back, so even a new table gets the columns that the release would give it.
+    await create(main.api, 'readings_later', readings)
+    assert.deepEqual(await columnsOf(main, 'readings_later', 2), columns)
   },
 }

@@ -1,6 +1,5 @@
 /** Links, backups and erasures. */
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { realEnv } from '../../../src/runtime/real-env.ts'
 import { openStore } from '../../../storage/objects/open-store.ts'
 import { objectsWith } from '../../erase/search.ts'
@@ -29,7 +28,7 @@ export const links: Scene<null> = {
   },
 }
 
-export const backupsOf = ({ folder }: Pick<Site, 'folder'>): string => join(folder, 'backups')
+export const backupsOf = ({ folder }: Pick<Site, 'folder'>): string => `${folder}/backups`
 
 /** Returns its id. */
 export async function backUp(site: Site): Promise<string> {

@@ -46,8 +46,8 @@ export const filter: Scene<null> = {
   },
 }
 
-/** Each query has its row, and the first release that can run it. */
-type Queries = readonly (readonly [since: string, sql: string, row: object])[]
+/** Each query has its row, and the first release that takes it. The last one may also have the first release that refuses it. */
+type Queries = readonly (readonly [since: string, sql: string, row: object, refusedSince?: string])[]
 
 /** A source with one message, which is sent again after the upgrade. The notes are the number of queries. */
 function plansOn(source: string, queries: Queries, messageOf: (site: Site) => Promise<unknown>): Scene<number> {
@@ -60,7 +60,7 @@ function plansOn(source: string, queries: Queries, messageOf: (site: Site) => Pr
     since: queries[0]![0],
     async write({ main, release }) {
       await create(main.api, source, [await messageOf(main)])
-      const known = queries.filter(([since]) => isSince(release, since))
+      const known = queries.filter(([since, , , refused]) => isSince(release, since) && !(refused && isSince(release, refused)))
       for (const [at, [, sql]] of known.entries()) await main.derive(`${source}_${at}`, sql)
       await expectRows(main, known.length, 1)
       return known.length
@@ -110,7 +110,7 @@ export const protobufPlans = plansOn(
     ['0.9.0', 'SELECT id + 1 AS next, child FROM trees', { next: 2, child }],
     ['0.9.0', "SELECT child ->> 'id' AS inner, item.n FROM trees, unnest(items) u(item)", { inner: '2', n: [7] }],
     ['0.9.0', 'SELECT id, m FROM trees, unnest(items) u(item), unnest(item.n) v(m)', { id: 1, m: 7 }],
-    ['0.10.0', 'SELECT hex(child) AS bytes, child.id, child FROM trees', { bytes: '0802', id: 2, child }],
+    ['0.10.0', 'SELECT hex(child) AS bytes, child.id, child FROM trees', { bytes: '0802', id: 2, child }, '0.11.0'],
   ],
   async ({ registry }) => {
     const { id } = await registry.ok('POST /subjects/trees-value/versions', { schemaType: 'PROTOBUF', schema: tree })

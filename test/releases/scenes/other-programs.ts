@@ -1,11 +1,10 @@
 /** Tables that other programs have written to. */
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { TopicClient } from '../../readers/support.ts'
 import { patiently } from '../../support/broker.ts'
 import { isSince } from '../releases.ts'
 import type { Scene, World } from '../scene.ts'
-import { OWN_FOLDER } from '../site.ts'
+import { ownFolderOf } from '../site.ts'
 import type { Site } from '../site.ts'
 
 const hasRecords = ({ side }: Site, topic: string, count: number): Promise<unknown> =>
@@ -18,7 +17,7 @@ function click(world: World, user: string): Promise<unknown> {
   const { reader, folder, broker } = world.main
   return reader.ask({
     op: 'insert',
-    table: join(isOuter(world) ? folder : broker.store, 'lake', 'clicks'),
+    table: `${isOuter(world) ? folder : broker.store}/lake/clicks`,
     rows: [{ user, page: '/home' }],
   })
 }
@@ -30,7 +29,8 @@ export const attachedTables: Scene<null> = {
     const { main } = old
     await click(old, 'ann')
     const client = await TopicClient.connect(main.broker)
-    const configs = { 'bayou.attach.table': join(isOuter(old) ? OWN_FOLDER : '', 'lake', 'clicks'), 'bayou.attach.key': 'user' }
+    const table = isOuter(old) ? `${ownFolderOf(main.folder)}/lake/clicks` : 'lake/clicks'
+    const configs = { 'bayou.attach.table': table, 'bayou.attach.key': 'user' }
     await client.create('clicks', 1, configs).finally(() => client.close())
     await click(old, 'bob')
     await hasRecords(main, 'clicks', 2)
@@ -48,8 +48,8 @@ export const foreignCommits: Scene<null> = {
   name: 'commits of other programs',
   since: 'f4b097e',
   async write({ main }) {
-    const table = join(main.broker.store, 'topics', 'shared')
-    await main.side.create('shared')
+    const table = `${main.broker.store}/topics/shared`
+    await main.side.create('shared', 1, { 'bayou.value.format': 'bytes' })
     await main.side.send('shared', 'a', 'b')
     await main.flushed('shared')
     await main.reader.ask({ op: 'delete', table, where: '"offset" = 0' })
