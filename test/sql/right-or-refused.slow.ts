@@ -599,3 +599,12 @@ test('a field of several types keeps its values where only whole rows are compar
   for (const sql of ['SELECT arg_max(id, stars) FROM ratings', 'SELECT arg_max(id, items) FROM ratings'])
     await refused(api.call('POST /sql', { sql }), 422, 'INCOMPLETE', /not always a number/)
 })
+
+test('equal numbers are one group, also in a field that began with booleans', async () => {
+  await create('switches', ['{"state":true}', '{"state":false}', '{"state":true}'], { 'bayou.value.columns.max': '1' })
+  await expect('SELECT count(state) FROM switches', [3])
+  await send('switches', '{"state":0.5}', '{"state":4.0}')
+  await expect('SELECT count(state) FROM switches', [5])
+  await send('switches', '{"state":4}')
+  await expect('SELECT count(DISTINCT state) FROM switches', [4])
+})

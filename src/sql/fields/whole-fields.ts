@@ -3,7 +3,18 @@ import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/jso
 import { folded, identifier, literal, typeText } from '../sql-text.ts'
 import type { Column } from './columns.ts'
 import { textToVariant, toNumber, toType, wordFor } from './conversions.ts'
-import { commonTypeOf, fieldsAmong, idOf, isNumeric, isUniform, layersOf, primitive, scalarTypesOf, withInnermost } from './field-tree.ts'
+import {
+  commonTypeOf,
+  fieldsAmong,
+  idOf,
+  isNumeric,
+  isUniform,
+  layersOf,
+  numericAmong,
+  primitive,
+  scalarTypesOf,
+  withInnermost,
+} from './field-tree.ts'
 import type { Field, Grouping } from './field-tree.ts'
 
 /**
@@ -116,8 +127,10 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
     // A VARIANT would have a map as a list of its entries.
     const variant = /\bMAP\(/.test(typeText(part.field.type)) && from === '' ? `to_json(${value})::VARIANT` : `(${value})::VARIANT`
     if (reading === 'objects' && from === 'VARCHAR') return textToVariant(value, variant)
-    if (common === '' || from === common || !(isNumeric(common) || from === 'DATE')) return variant
-    return `coalesce((${toType(value, from, common, 'NULL')})::${common}::VARIANT, ${variant})`
+    // VARIANTs of different types are never equal, so the numbers get one type, also among booleans or objects.
+    const to = from === 'DATE' || (from === common && !isNumeric(from)) ? common : (numericAmong(types) ?? '')
+    if (to === '' || from === to) return variant
+    return `coalesce((${toType(value, from, to, 'NULL')})::${to}::VARIANT, ${variant})`
   }
   const branches = parts.map((part, at) => {
     const converted = (value: string): string => {
