@@ -33,6 +33,11 @@ export const postponed: readonly string[] = [
   'test/schemas/referees.slow.ts',
   'test/sql/published-sets.slow.ts',
   'test/doctor/every-object.slow.ts',
+  'test/derive/published.slow.ts',
+  'test/derive/real.slow.ts',
+  'test/derive/shapes.slow.ts',
+  'test/readers/key-compaction.slow.ts',
+  'test/readers/upkeep.slow.ts',
 ]
 
 const aloneFiles: readonly string[] = [
