@@ -83,8 +83,10 @@ async function repeatRecords(world: World, before: State): Promise<State> {
 }
 
 const skip = noDeltaReaders || unless(findMinio() !== null, 'MinIO is not built: npm run minio -- --build-only')
+/** On a busy machine, it takes a quarter of an hour. */
+const options = { skip, timeout: 3_000_000 }
 
-test(`a running ${lastRelease.name} with every feature goes through an upgrade, a rollback and a new level`, { skip }, async t => {
+test(`a running ${lastRelease.name} with every feature goes through an upgrade, a rollback and a new level`, options, async t => {
   const dir = mkdtempSync(join(tmpdir(), 'bayou-test-'))
   const minio = await startMinio({ dir })
   Object.assign(process.env, minio.env)
@@ -95,8 +97,8 @@ test(`a running ${lastRelease.name} with every feature goes through an upgrade, 
     await minio.stop()
     rmSync(dir, { recursive: true, maxRetries: 5 })
   })
-  const start = async (options: Omit<SiteOptions, 'folder' | 'reader'>): Promise<Site> => {
-    sites.push(await Site.start({ folder, reader, args: [`--node-id=${sites.length}`], ...options }))
+  const start = async (own: Omit<SiteOptions, 'folder' | 'reader'>): Promise<Site> => {
+    sites.push(await Site.start({ folder, reader, args: [`--node-id=${sites.length}`], ...own }))
     return sites.at(-1)!
   }
   const startAll = async (release?: Release): Promise<World> => {
