@@ -68,6 +68,8 @@ test('a condition finds a value of another type in a list, and is refused until 
   await refused(preview("email = 'a'"), 422, 'INCOMPLETE', /may be in a message that is no JSON object, as at partition 0, offset 2/)
   await refused(preview(`email = 'a' AND {value: 1}.value > 0`), 422, 'INCOMPLETE', /no JSON object/)
   await refused(preview(`email = 'a' AND contains(decode(value, 'replace'), 'a')`), 422, 'INCOMPLETE', /no JSON object/)
+  await refused(preview(`email IN (SELECT decode(value) FROM (SELECT 'a'::BLOB AS value))`), 422, 'INCOMPLETE', /no JSON object/)
+  assert.equal((await preview(`"offset" < 3 AND (email = 'a' OR contains(decode(value, 'replace'), '"a"'))`)).records, 2)
   assert.equal((await preview(`email = 'a' OR contains(decode(value, 'replace'), '"a"')`)).records, 3)
 })
 

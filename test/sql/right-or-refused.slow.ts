@@ -578,6 +578,7 @@ test('a field without a column has its empty lists, also in rows that lack nothi
   await expect('SELECT count(*) FROM crowded', [1])
   await send('crowded', '{"id":2,"issue":{"n":2,"labels":["bug"]},"tags":["a","b"]}', '{"id":3,"issue":{"n":3},"tags":[]}', '{"id":4}')
   await expect('SELECT len(tags) FROM crowded ORDER BY id', [0], [2], [0], [null])
+  await expect('SELECT len(tags) FROM current.crowded ORDER BY id', [2], [0], [null])
   await expect('SELECT len(issue.labels) FROM crowded ORDER BY id', [0], [1], [null], [null])
   assert.deepEqual((await rowsOf(api, 'SELECT issue FROM crowded ORDER BY id'))[0], [{ n: 1, labels: [] }])
   const { rows } = await api.call('POST /sql', { sql: 'FROM crowded ORDER BY id', rowFormat: 'objects' })
@@ -596,8 +597,11 @@ test('a field of several types keeps its values where only whole rows are compar
   await expect('SELECT count(*) FROM (SELECT stars FROM ratings WHERE stars <> 1 INTERSECT SELECT stars FROM ratings)', [3])
   await expect('SELECT count(*) FROM (SELECT stars FROM ratings UNION SELECT stars FROM ratings)', [4])
   await expect('SELECT len(list(DISTINCT stars)), len(list(DISTINCT items)) FROM ratings', [4, 4])
-  for (const sql of ['SELECT arg_max(id, stars) FROM ratings', 'SELECT arg_max(id, items) FROM ratings'])
-    await refused(api.call('POST /sql', { sql }), 422, 'INCOMPLETE', /not always a number/)
+  await expect('SELECT DISTINCT count(DISTINCT stars) OVER () FROM ratings', [4])
+  await expect('SELECT TRY_CAST(arg_max(stars, id) AS DOUBLE) FROM ratings WHERE id < 3', [null])
+  await expect(`SELECT count(TRY_CAST(coalesce(stars, '0') AS DOUBLE)) FROM ratings`, [3])
+  for (const item of ['arg_max(id, stars)', 'arg_max(id, items)', `MAP {1: 'bad', 2: 'good'}[stars]`])
+    await refused(api.call('POST /sql', { sql: `SELECT ${item} FROM ratings` }), 422, 'INCOMPLETE', /not always a number/)
 })
 
 test('equal numbers are one group, also in a field that began with booleans', async () => {
@@ -607,4 +611,6 @@ test('equal numbers are one group, also in a field that began with booleans', as
   await expect('SELECT count(state) FROM switches', [5])
   await send('switches', '{"state":4}')
   await expect('SELECT count(DISTINCT state) FROM switches', [4])
+  await send('switches', '{"state":"beta"}', '{"state":"1.10"}')
+  await expect(`SELECT count(*) FROM switches WHERE state::VARCHAR IN ('beta', '1.10')`, [2])
 })

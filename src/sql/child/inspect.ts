@@ -7,6 +7,7 @@ import { printedMessage } from '../calls.ts'
 import type { Inspection, TableReference } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import { recordAlias } from '../fields/columns.ts'
+import { isRecordName } from '../fields/shown-names.ts'
 import { folded, SESSION_NAMES } from '../sql-text.ts'
 import { ONLY_QUERIES, functionOf, stringOf, syntaxOf, walk } from './syntax.ts'
 import type { Node } from './syntax.ts'
@@ -74,7 +75,7 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
   const [names, unsure, record, texts] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
   const [bare, sortKeys, aliases, tables] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
   const filtered = new Set<string>()
-  let [hasPattern, isSummary, searchesValue] = [false, false, false]
+  let [hasPattern, isSummary] = [false, false]
   walk(statement, (node, above) => {
     const { column_names: parts = [], alias } = node
     const listed = [node['using_columns'], node['exclude_list'], node['groups'], node['column'], node['key']].flat()
@@ -92,10 +93,7 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
       if (at >= 0 && above[at]!['where_clause'] === (above[at + 1] ?? node) && hasAlias(above[at]!, parts[0]!)) filtered.add(parts[0]!)
     }
     if (parts.length > 1 && folded(parts[0]!) === recordAlias) record.add(folded(parts[1]!))
-    if (parts.length > 0 && functionOf(above.at(-2) ?? {}) === 'decode') {
-      record.add(folded(parts.at(-1)!))
-      searchesValue ||= /^(record)?value$/i.test(parts.at(-1)!) && !above.some(({ type }) => type === 'CONJUNCTION_AND')
-    }
+    if (parts.length > 0 && functionOf(above.at(-2) ?? {}) === 'decode') record.add(folded(parts.at(-1)!))
     if (node.type === 'BASE_TABLE') tables.add(folded(alias ?? node.qualified_name!.path!.at(-1)!))
     else if (alias !== undefined) aliases.add(folded(alias))
     hasPattern ||= node.class === 'STAR' && (node['columns'] === true || 'exclude_list' in node || above.at(-2)?.class !== undefined)
@@ -114,11 +112,33 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
     ],
     filteredAliases: [...filtered],
     recordNames: [...record],
-    searchesValue,
+    searchesValue: searchesValue(((statement['node'] as Node)['where_clause'] ?? {}) as Node),
     texts: [...texts],
     hasPattern,
     isSummary,
   }
+}
+
+function searchesValue(condition: Node): boolean {
+  const children = condition['children'] as readonly Node[]
+  if (condition.type === 'CONJUNCTION_OR') return children.some(searchesValue)
+  if (condition.type === 'CONJUNCTION_AND')
+    return children.some(searchesValue) && children.every(one => searchesValue(one) || isOfRecord(one))
+  let isFound = false
+  walk(condition, ({ column_names: parts = [] }, above) => {
+    const isDecoded = functionOf(above.at(-2) ?? {}) === 'decode' && !above.some(outer => 'select_list' in outer)
+    isFound ||= isDecoded && /^(record)?value$/i.test(parts.at(-1) ?? '')
+  })
+  return isFound
+}
+
+/** Whether an expression has no name that may be a field. */
+function isOfRecord(expression: Node): boolean {
+  let hasField = false
+  walk(expression, ({ column_names: [name] = [] }) => {
+    hasField ||= name !== undefined && !['partition', 'offset', recordAlias].includes(folded(name)) && !isRecordName(name)
+  })
+  return !hasField
 }
 
 function hasAlias(query: Node, name: string): boolean {

@@ -4,9 +4,10 @@
  */
 import type { Metadata } from '../../../storage/delta/actions.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
+import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { anyScaleType } from '../../../storage/values/declared/declared-types.ts'
 import { fieldName, schemaColumn } from '../../../storage/values/value-fields.ts'
-import { fileColumn, pickedMembers, rowColumn } from '../calls.ts'
+import { fileColumn, messageColumn, pickedMembers, rowColumn } from '../calls.ts'
 import type { Scope } from '../calls.ts'
 import { folded, identifier, literal, typeText } from '../sql-text.ts'
 import { typedField } from '../sql-types.ts'
@@ -53,12 +54,16 @@ const isObject = `${pickedMembers}(${bytesColumn}, '[]') IS NOT NULL`
 
 /**
  * Returns a SQL condition for the rows in which a field with one of these names may be empty, and have no column. A typed row has such a
- * value as `otherwise` in its template (`json-forms/form.ts`).
+ * value as `otherwise` in its template (`json-forms/form.ts`), which a current-state table lacks.
  */
-function emptyRowsOf(names: readonly string[]): string {
+function emptyRowsOf(names: readonly string[], { records, mounted }: TopicView): string {
   const keys = new Set(names.map(name => name.replace(/[^a-z\d]+/gi, '.*?')))
-  const inTemplate = `(?i)(${keys.size > NAMES_MAX ? '' : [...keys].join('|')})[^,]*,"otherwise":"[[{]`
-  return `coalesce(regexp_matches(${templateAlias}, ${literal(inTemplate)}), regexp_matches(${text}, '\\[\\s*]|{\\s*}'), false)`
+  const pattern = literal(`(?i)(${keys.size > NAMES_MAX ? '' : [...keys].join('|')})[^,]*,"otherwise":"[[{]`)
+  const isTyped =
+    records === null
+      ? `("partition", "offset") IN (SELECT ("partition", "offset") FROM ${mounted} WHERE regexp_matches(${identifier(templateColumn)}, ${pattern}))`
+      : `regexp_matches(${templateAlias}, ${pattern})`
+  return `coalesce(${isTyped} OR regexp_matches(${text}, '(\\[|null)\\s*]|({|null)\\s*}'), false)`
 }
 
 /** The types that statements have found on topics of bytes, so that a repeated one reads each message once. The oldest come first. */
@@ -195,13 +200,15 @@ export class MessageFields {
     const isShown = (name: string): boolean => !(this.storesBytes && this.isParsed({ names: [name] }))
     const opened = this.#opened
     const isEmpty = ['false', ...this.#emptyRows].join(' OR ')
+    const isSameRecord = `"partition" = ${rowAlias}."partition" AND "offset" = ${rowAlias}."offset"`
+    const message = this.#view.records === null ? `(SELECT ${messageColumn} FROM ${this.#view.mounted} WHERE ${isSameRecord})` : '"value"'
     const messages = [
       bytesColumn,
-      ...(this.#emptyRows.size > 0 ? [`CASE WHEN ${isEmpty} THEN "value" END`] : []),
+      ...(this.#emptyRows.size > 0 ? [`CASE WHEN ${isEmpty} THEN ${message} END`] : []),
       ...(opened.length > 0 ? [`encode(${messageOf(opened)})`] : []),
     ]
     const isWanted = `(${this.lacking.ofAnyField ?? 'false'} AND ${templateAlias} IS NULL) OR ${hasValueIn(opened)} OR ${isEmpty}`
-    const from = `(SELECT * REPLACE (coalesce(${messages.join(', ')}) AS ${bytesColumn}) FROM ${this.#view.rows} WHERE ${isWanted})`
+    const from = `(SELECT * REPLACE (coalesce(${messages.join(', ')}) AS ${bytesColumn}) FROM ${this.#view.rows} AS ${rowAlias} WHERE ${isWanted})`
     const decoded = await decodedFieldsOf(job, this.#view, { ...rows, from, watched: [...this.#needed.values()] }, this.#metadata, services)
     this.#metadata = decoded.metadata
     // On a topic of bytes, a star has only the fields that the statement names.
@@ -336,9 +343,8 @@ export class MessageFields {
 
   /** A row in which a field without a column is `[]` or `{}` lacks no value, so no mark of its file tells of it. */
   #emptyGaps(names: readonly string[], mayLack: string, decoded: DecodedFields | undefined): RowGap[] {
-    const { records, hasRecords } = this.#view
-    if (names.length === 0 || decoded === undefined || this.storesBytes || records === null || !hasRecords) return []
-    const rows = emptyRowsOf(names)
+    if (names.length === 0 || decoded === undefined || this.storesBytes || !this.#view.hasRecords) return []
+    const rows = emptyRowsOf(names, this.#view)
     const gap = this.#undecodedGap(`${mayLack} AND ${rows}`, decoded)
     return [{ ...gap, close: sighting => this.#emptyRows.add(rows) && gap.close!(sighting) }]
   }
@@ -403,7 +409,7 @@ export class MessageFields {
       : `regexp_matches(${text}, ${literal(`(?i)"(${[...keys].join('|')})"\\s*:`)}) AND json_valid(${text})`
     const when = `${files} AND ${templateAlias} IS NULL AND ${isNull} AND octet_length(${bytesColumn}) > 0${hasNoSchema} AND ${hasName} AND NOT (${isObject})`
     const advice = isErasure
-      ? `Let the condition search the text of such messages too, as with OR contains(decode(recordValue, 'replace'), 'alice@example.org').`
+      ? `To search the text of such messages too, end the whole condition with OR contains(decode(recordValue, 'replace'), 'alice@example.org').`
       : 'Leave the record out by its "offset", or read it from decode(value).'
     return [{ text: `${name} may be in a message that is no JSON object`, when, advice, isInValue: true }]
   }

@@ -128,7 +128,7 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
     const variant = /\bMAP\(/.test(typeText(part.field.type)) && from === '' ? `to_json(${value})::VARIANT` : `(${value})::VARIANT`
     if (reading === 'objects' && from === 'VARCHAR') return textToVariant(value, variant)
     // VARIANTs of different types are never equal, so the numbers get one type, also among booleans or objects.
-    const to = from === 'DATE' || (from === common && !isNumeric(from)) ? common : (numericAmong(types) ?? '')
+    const to = isNumeric(common) || from === 'DATE' ? common : isNumeric(from) ? numericAmong(types)! : ''
     if (to === '' || from === to) return variant
     return `coalesce((${toType(value, from, to, 'NULL')})::${to}::VARIANT, ${variant})`
   }

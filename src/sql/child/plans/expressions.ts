@@ -6,6 +6,8 @@ import type { Located, Syntax } from '../syntax.ts'
 export interface BoundNode extends PlanNode, Located {
   readonly children?: readonly BoundNode[]
   readonly aggregate_type?: string
+  /** Of a window function. */
+  readonly distinct?: boolean
   readonly function_data?: { readonly table?: string; readonly try_cast?: boolean } | null
 }
 

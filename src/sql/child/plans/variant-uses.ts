@@ -17,14 +17,15 @@ import type { Operand } from './operands.ts'
 
 type Kind = Omit<Use, 'spans'> | null
 
-/** These return a value or a part of it, whatever its type. */
-const CARRIERS = new RegExp(
+/** These put a value into a struct, or take it out of a struct, a list or a map. They never look at it, not even whether it is NULL. */
+const CONTAINERS = new RegExp(
   String.raw`^(struct_(pack|extract(_at)?|values|update|insert)|row|(list|array)_(extract|element|slice|transform|apply|filter|concat|length|reverse)` +
-    String.raw`|len|length|flatten|map(_(extract(_value)?|keys|values|entries))?|cardinality|BOUND_UNNEST|unnest|LAMBDA|OPERATOR_TRY|constant_or_null` +
-    String.raw`|first|last|any_value|arbitrary|list|array_agg|(arg_?(min|max)(_null)?|(min|max)_by)|lag|lead|(first|last|nth)_value)$`,
+    String.raw`|flatten|map_(keys|values|entries)|cardinality|BOUND_UNNEST|unnest|LAMBDA)$`,
 )
-/** The carriers that order their rows by their second argument. */
-const EXTREMES = /^(arg_?(min|max)|(min|max)_by)/
+/** These return their first argument or a part of it, whatever its type. They compare any other argument. */
+const PICKERS = /^(map_extract(_value)?|arg_?(min|max)(_null)?|(min|max)_by)$/
+/** These return a value or a list of some, whatever its type. */
+const CARRIERS = /^(OPERATOR_TRY|constant_or_null|first|last|any_value|arbitrary|list|array_agg|lag|lead|(first|last|nth)_value)$/
 /** These return one of several values. */
 const CHOICES = /^(CASE_EXPR|OPERATOR_COALESCE|list_value)$/
 const ENCODERS = /^(to_json|json_(object|array|group_\w+))$/
@@ -104,7 +105,8 @@ function kindOf({ user, outer, member, given, isWritten }: Place): Kind {
   if (name === 'LOGICAL_ORDER_BY') return { kind: 'sort' }
   if (/^LOGICAL_(PROJECTION|UNNEST|AGGREGATE_AND_GROUP_BY|WINDOW|EXPRESSION_GET)$/.test(name)) return null
   if (member.startsWith('order')) return { kind: 'value' }
-  if (/^(count|OPERATOR_IS(_NOT)?_NULL)$/.test(name)) return { kind: user.aggregate_type === 'DISTINCT' ? 'whole' : 'presence' }
+  if (/^(count|OPERATOR_IS(_NOT)?_NULL)$/.test(name))
+    return { kind: user.aggregate_type === 'DISTINCT' || user.distinct === true ? 'whole' : 'presence' }
   if (name === '__cast') {
     const to = typeOf(user)
     if (hasType(to, 'VARIANT')) return null
@@ -126,10 +128,11 @@ function kindOf({ user, outer, member, given, isWritten }: Place): Kind {
     return isScalar ? comparisonWith(others, isEquality) : { kind: 'value' }
   }
   if (given !== uncompared(given)) return { kind: 'value' }
-  if (CHOICES.test(name)) return operandsOf(user).some(([, other]) => isForeign(other)) ? { kind: 'value' } : null
-  const isOrdering = EXTREMES.test(name) && given !== user.children![0]
-  if (!CARRIERS.test(name) || isOrdering || (isScalar && name.startsWith('len'))) return { kind: 'value' }
-  return user.aggregate_type === 'DISTINCT' ? { kind: 'whole' } : null
+  if (CONTAINERS.test(name) || (/^len(gth)?$/.test(name) && !isScalar)) return null
+  const isPassed = CHOICES.test(name)
+    ? !operandsOf(user).some(([, other]) => isForeign(other))
+    : CARRIERS.test(name) || (PICKERS.test(name) && given === user.children![0]) || (name === 'map' && given === user.children![1])
+  return { kind: isPassed ? 'whole' : 'value' }
 }
 
 function comparisonWith(others: readonly BoundNode[], isEquality: boolean): Kind {
