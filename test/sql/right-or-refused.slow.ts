@@ -614,3 +614,10 @@ test('equal numbers are one group, also in a field that began with booleans', as
   await send('switches', '{"state":"beta"}', '{"state":"1.10"}')
   await expect(`SELECT count(*) FROM switches WHERE state::VARCHAR IN ('beta', '1.10')`, [2])
 })
+
+test('with the format json, a list has its items in the rows from before its column', async () => {
+  await create('unfilled', ['{"id":1,"items":[]}', '{"id":2,"items":[{"n":null}]}'], { 'bayou.value.format': 'json' })
+  await expect('SELECT count(*) FROM unfilled', [2])
+  await send('unfilled', '{"id":3,"items":[{"n":1},{"n":2}]}', '{"id":4}')
+  await expect('SELECT len(items) FROM unfilled ORDER BY id', [0], [1], [2], [null])
+})

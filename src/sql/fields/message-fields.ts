@@ -124,6 +124,11 @@ export class MessageFields {
     return this.lacking.ofFieldsWithoutColumn !== null
   }
 
+  /** The format `json` has no backfill, so a row keeps NULL for a field that was empty before it got its column. */
+  get mayLackEmpties(): boolean {
+    return !this.storesBytes && this.#view.values?.format === 'json'
+  }
+
   /** Whether a star stands for the fields without a column too. */
   get showsAllFields(): boolean {
     return this.mayLackColumns && (!this.storesBytes || this.#view.progress !== null)
@@ -292,7 +297,7 @@ export class MessageFields {
     const places = placesOf(this.#view, first)
     const files = isParsed && this.storesBytes ? null : this.lacking.of(places)
     const opened = this.#opened.filter(({ names }) => startsWith(names, first.names) || startsWith(first.names, names))
-    if (files === null && opened.length === 0) return gaps
+    if (files === null && opened.length === 0 && !this.mayLackEmpties) return gaps
     for (const place of places) this.#needed.set(keyOfFields(pathOf(place)), place)
     const decoded = this.#decoded !== undefined && hasDecoded(this.#decoded, first) ? this.#decoded : undefined
     if (!this.readsAllFields) gaps.unshift(...this.#emptyGaps(this.#namesWithoutColumn(field), mayLack, decoded))
@@ -334,16 +339,17 @@ export class MessageFields {
     return this.#undecodedGap(`(${isBytes}) OR ${hasValueIn(opened)}`, decoded)
   }
 
-  /** Returns the names in the paths of those parts and members of a field that the table lacks. */
+  /** Returns the names in the paths of those parts and members of a field for which a row may have had no column. */
   #namesWithoutColumn({ parts }: Field): string[] {
     const { columns, roots } = this.#view
     this.#storedKeys ??= new Set(columnsIn(columns, roots[0] ?? []).flatMap(column => withDescendants(column).map(({ key }) => key)))
-    return parts.flatMap(withDescendants).flatMap(({ key, fields }) => (this.#storedKeys!.has(key) ? [] : fields))
+    return parts.flatMap(withDescendants).flatMap(({ key, fields }) => (this.#storedKeys!.has(key) && !this.mayLackEmpties ? [] : fields))
   }
 
   /** A row in which a field without a column is `[]` or `{}` lacks no value, so no mark of its file tells of it. */
   #emptyGaps(names: readonly string[], mayLack: string, decoded: DecodedFields | undefined): RowGap[] {
-    if (names.length === 0 || decoded === undefined || this.storesBytes || !this.#view.hasRecords) return []
+    const mayLackAny = this.mayLackEmpties || (decoded !== undefined && !this.storesBytes)
+    if (names.length === 0 || !mayLackAny || !this.#view.hasRecords) return []
     const rows = emptyRowsOf(names, this.#view)
     const gap = this.#undecodedGap(`${mayLack} AND ${rows}`, decoded)
     return [{ ...gap, close: sighting => this.#emptyRows.add(rows) && gap.close!(sighting) }]

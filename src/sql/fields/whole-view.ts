@@ -219,6 +219,7 @@ export class WholeView {
     const mayLackAny =
       messages.lacking.ofAnyField !== null ||
       messages.lacking.withMalformed !== null ||
+      messages.mayLackEmpties ||
       mayHaveSchemaGaps(topic, messages.columns) ||
       this.#hasFirstValues
     if (topic.records === null || messages.showsAllFields || messages.columns.length > topic.columns.length || messages.needsMessages)
