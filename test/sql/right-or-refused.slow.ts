@@ -621,3 +621,10 @@ test('with the format json, a list has its items in the rows from before its col
   await send('unfilled', '{"id":3,"items":[{"n":1},{"n":2}]}', '{"id":4}')
   await expect('SELECT len(items) FROM unfilled ORDER BY id', [0], [1], [2], [null])
 })
+
+test('a field with objects that is named through its row does not count as shown in value', async () => {
+  await create('wrapped', ['{"n":1}', '{"n":2}', '{"n":{"a":1}}'], { 'bayou.table.retype.bytes.max': '0' })
+  await expect('SELECT count(n) FROM wrapped', [3])
+  await send('wrapped', '{"n":2.5}')
+  await refused(api.call('POST /sql', { sql: 'SELECT s.r.n FROM (SELECT r FROM wrapped AS r) AS s' }), 422, 'INCOMPLETE', /n of wrapped/)
+})

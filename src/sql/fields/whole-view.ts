@@ -269,17 +269,21 @@ export class WholeView {
     if (isKeyStruct(top.field)) return names.has(folded(top.name)) ? this.#keyGaps(top) : []
     const ids = new Set(field.parts.flatMap(withDescendants).map(idOf))
     const ofSchemas = this.#schemaGaps.filter(([column]) => ids.has(idOf(column))).map(([, gap]) => gap)
-    return [...this.#unlessShown(messages.gapsOf(field), names.has(folded(top.name))), ...ofGone, ...ofSchemas]
+    return [...this.#unlessShown(messages.gapsOf(field), this.#isNamed(field)), ...ofGone, ...ofSchemas]
+  }
+
+  /** Whether the statement has the name of the field, or that of a top-level column with its values. */
+  #isNamed({ name, parts }: Field): boolean {
+    return [name, ...parts.map(({ names }) => names[0]!)].some(one => this.#statement.names.has(folded(one)))
   }
 
   /** A star that has `value` lacks nothing. */
   #unlessShown(gaps: readonly ValueGap[], isNamed: boolean): RowGap[] {
-    const { names } = this.#statement
     return gaps.flatMap(gap => {
       if (gap.isInValue !== true || isNamed) return gap
       const close = async (): Promise<boolean> => {
         const unnamed = this.readFields.filter(
-          ({ parts: [first] }) => !names.has(folded(first!.names[0]!)) && (first!.names[0] === 'value' || !first!.key.startsWith('\0')),
+          field => !this.#isNamed(field) && (field.id === 'value' || !field.parts[0]!.key.startsWith('\0')),
         )
         this.#isOnlyShown =
           this.topic.hasRecords && this.readFields.some(({ id }) => id === 'value') && (await this.#statement.onlyShows(this, unnamed))
