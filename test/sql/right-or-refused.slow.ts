@@ -628,3 +628,12 @@ test('a field with objects that is named through its row does not count as shown
   await send('wrapped', '{"n":2.5}')
   await refused(api.call('POST /sql', { sql: 'SELECT s.r.n FROM (SELECT r FROM wrapped AS r) AS s' }), 422, 'INCOMPLETE', /n of wrapped/)
 })
+
+test('a mixed field keeps its values beside a text that the statement takes for a number', async () => {
+  await create('floors', ['{"site":"a","floor":1,"qty":"1","price":10}', '{"site":"a","floor":2,"qty":"2","price":20}'])
+  await expect('SELECT count(*) FROM floors', [2])
+  await send('floors', '{"site":"b","floor":"ground","qty":"4","price":"n/a"}')
+  await expect(`SELECT site || '/' || floor::VARCHAR FROM floors WHERE qty > 1 ORDER BY 1`, ['a/2'], ['b/ground'])
+  await expect('SELECT sum(TRY_CAST(price AS DOUBLE) * qty) FROM floors', [50])
+  await refused(api.call('POST /sql', { sql: 'SELECT sum(price * qty) FROM floors' }), 422, 'INCOMPLETE', /price is not always a number/)
+})

@@ -7,7 +7,6 @@ import { printedMessage } from '../calls.ts'
 import type { Inspection, TableReference } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import { recordAlias } from '../fields/columns.ts'
-import { isRecordName } from '../fields/shown-names.ts'
 import { folded, SESSION_NAMES } from '../sql-text.ts'
 import { ONLY_QUERIES, functionOf, stringOf, syntaxOf, walk } from './syntax.ts'
 import type { Node } from './syntax.ts'
@@ -112,33 +111,36 @@ function namesIn(statement: Node): Omit<Inspection, 'references' | 'showsTables'
     ],
     filteredAliases: [...filtered],
     recordNames: [...record],
-    searchesValue: searchesValue(((statement['node'] as Node)['where_clause'] ?? {}) as Node),
+    besideSearch: besideSearch(((statement['node'] as Node)['where_clause'] ?? {}) as Node, tables.union(aliases)),
     texts: [...texts],
     hasPattern,
     isSummary,
   }
 }
 
-function searchesValue(condition: Node): boolean {
-  const children = condition['children'] as readonly Node[]
-  if (condition.type === 'CONJUNCTION_OR') return children.some(searchesValue)
-  if (condition.type === 'CONJUNCTION_AND')
-    return children.some(searchesValue) && children.every(one => searchesValue(one) || isOfRecord(one))
+/** `inner` has the names of the tables in subqueries, whose `value` is another one. */
+function besideSearch(condition: Node, inner: ReadonlySet<string>): string[] | null {
+  if (String(condition.type).startsWith('CONJUNCTION_')) {
+    const children = condition['children'] as readonly Node[]
+    const all = children.map(child => besideSearch(child, inner))
+    const first = all.find(names => names !== null) ?? null
+    return first === null || condition.type === 'CONJUNCTION_OR' ? first : all.flatMap((names, at) => names ?? columnsIn(children[at]!))
+  }
   let isFound = false
   walk(condition, ({ column_names: parts = [] }, above) => {
-    const isDecoded = functionOf(above.at(-2) ?? {}) === 'decode' && !above.some(outer => 'select_list' in outer)
-    isFound ||= isDecoded && /^(record)?value$/i.test(parts.at(-1) ?? '')
+    const isOuter = parts.length > 1 ? !inner.has(folded(parts.at(-2)!)) : !above.some(outer => 'select_list' in outer)
+    isFound ||= isOuter && functionOf(above.at(-2) ?? {}) === 'decode' && /^(record)?value$/i.test(parts.at(-1) ?? '')
   })
-  return isFound
+  return isFound ? [] : null
 }
 
-/** Whether an expression has no name that may be a field. */
-function isOfRecord(expression: Node): boolean {
-  let hasField = false
-  walk(expression, ({ column_names: [name] = [] }) => {
-    hasField ||= name !== undefined && !['partition', 'offset', recordAlias].includes(folded(name)) && !isRecordName(name)
+/** `record.key` counts as `recordKey`. */
+function columnsIn(expression: Node): string[] {
+  const names: string[] = []
+  walk(expression, ({ column_names: [first, second = ''] = [] }) => {
+    if (first !== undefined) names.push(folded(first) === recordAlias ? first + second : first)
   })
-  return !hasField
+  return names
 }
 
 function hasAlias(query: Node, name: string): boolean {

@@ -124,7 +124,7 @@ export class MessageFields {
     return this.lacking.ofFieldsWithoutColumn !== null
   }
 
-  /** The format `json` has no backfill, so a row keeps NULL for a field that was empty before it got its column. */
+  /** The format `json` has no backfill, so a row keeps NULL for a list or an object that was empty before it got its column. */
   get mayLackEmpties(): boolean {
     return !this.storesBytes && this.#view.values?.format === 'json'
   }
@@ -343,7 +343,9 @@ export class MessageFields {
   #namesWithoutColumn({ parts }: Field): string[] {
     const { columns, roots } = this.#view
     this.#storedKeys ??= new Set(columnsIn(columns, roots[0] ?? []).flatMap(column => withDescendants(column).map(({ key }) => key)))
-    return parts.flatMap(withDescendants).flatMap(({ key, fields }) => (this.#storedKeys!.has(key) && !this.mayLackEmpties ? [] : fields))
+    const mayLack = (column: Column): boolean =>
+      !this.#storedKeys!.has(column.key) || (this.mayLackEmpties && column.field.type.kind !== 'primitive')
+    return parts.flatMap(withDescendants).flatMap(column => (mayLack(column) ? column.fields : []))
   }
 
   /** A row in which a field without a column is `[]` or `{}` lacks no value, so no mark of its file tells of it. */

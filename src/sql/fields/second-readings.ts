@@ -33,6 +33,8 @@ interface Conversion extends Span {
 interface Binding {
   /** The fields whose own type may keep the statement from binding. */
   readonly anyTyped?: readonly ViewField[]
+  /** The fields that have become a DOUBLE. */
+  readonly doubles?: readonly ViewField[]
   readonly sql?: string
   /** Whether the uses need their places in the statement. */
   readonly isPlaced?: boolean
@@ -42,7 +44,7 @@ interface Binding {
 }
 
 const VARIANT = primitive('variant')
-/** DuckDB binds any use of this type. */
+/** DuckDB binds any use of this type. But it makes NULL of a function with such an argument, so the plan lacks the uses in its others. */
 const ANY_TYPE = primitive('"null"')
 /** Each takes some plans. */
 const SINGLE_FIELDS_MAX = 32
@@ -79,12 +81,12 @@ export class SecondReadings {
   /** Returns the uses of some fields, or null if the statement does not bind. */
   usesOf(
     fields: readonly ViewField[],
-    { anyTyped = [], sql = this.#sql, isPlaced = true, more = [], mayPivot = false }: Binding = {},
+    { anyTyped = [], doubles = [], sql = this.#sql, isPlaced = true, more = [], mayPivot = false }: Binding = {},
   ): Promise<Uses | null> {
     const views = this.#views.map(view => {
       const typesOf = (some: readonly ViewField[], type: DeltaType) =>
         some.flatMap(one => (one.view === view ? [[one.field.id, type] as const] : []))
-      const types = new Map([...typesOf(anyTyped, ANY_TYPE), ...typesOf(fields, VARIANT)])
+      const types = new Map([...typesOf(anyTyped, ANY_TYPE), ...typesOf(doubles, primitive('double')), ...typesOf(fields, VARIANT)])
       return view.shapeWith(
         types,
         view.messages.missing(more).map(name => ({ name, physicalName: name, type: ANY_TYPE })),
@@ -226,8 +228,8 @@ export class SecondReadings {
     if (this.#tried.has(keyOf(one))) return false
     this.#tried.set(keyOf(one), [])
     const anyTyped = this.#candidates().texts.filter(other => keyOf(other) !== keyOf(one))
-    let context = {}
-    const found = (await this.usesOf([one])) ?? (await this.usesOf([one], (context = { anyTyped })))
+    const complete = await this.usesOf([one])
+    const found = complete ?? (await this.usesOf([one], { anyTyped }))
     if (found === null) return false
     const { uses } = found
     const has = (...kinds: Use['kind'][]): boolean => uses.some(({ kind }) => kinds.includes(kind))
@@ -259,7 +261,7 @@ export class SecondReadings {
         : [],
     )
 
-    const plain = plainReadingFor(found)
+    const plain = complete === null ? undefined : plainReadingFor(complete)
     if (plain !== undefined) return view.readings.set(field.id, plain).size > 0
 
     const type = isComputed || scalarTypesOf(field).some(isNumeric) ? (numericAmong(scalarTypesOf(field)) ?? 'DOUBLE') : commonTypeOf(field)
@@ -274,13 +276,16 @@ export class SecondReadings {
         return conversion === null ? [] : { ...same[0]!.span, ...conversion }
       })
       .filter(({ start, end }) => !this.#conversions.some(other => other.start === start && other.end === end))
-    if (open.length > 0) {
+    if (open.length > 0 || complete === null) {
       const standIns = [...this.#conversions, ...added].map(({ start, end, type: to }): Edit => ({
         start,
         end,
         before: 'CASE WHEN (',
         after: `) IS NULL THEN NULL::${to === 'VARIANT' ? 'DOUBLE' : to} END`,
       }))
+      // The fields of text come first, so each use of any other must show in a plan with their real types.
+      const doubles = anyTyped.filter(other => /^(order|equality)$/.test(other.view.readings.get(other.field.id) ?? ''))
+      const context = isText && complete === null ? { anyTyped } : { doubles }
       const left = await this.usesOf([one], { ...context, sql: edited(this.#sql, standIns).sql, isPlaced: false })
       if (left === null || left.uses.some(use => isOpen(use, left))) return false
     }

@@ -12,6 +12,7 @@ import { SqlError, undefinedIfInvalid } from '../errors.ts'
 import type { Suggestion } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, SESSION_NAMES, typeText } from '../sql-text.ts'
+import { isOwnName } from './columns.ts'
 import { primitive } from './field-tree.ts'
 import type { Field } from './field-tree.ts'
 import { Gaps, lackText } from './gaps.ts'
@@ -91,7 +92,9 @@ class Answering implements UsingStatement {
     this.names = new Set(this.inspection.names.map(folded))
     this.written = new Set(inspection.names.map(folded))
     this.isErasure = question.written !== undefined && question.allowIncomplete === undefined
-    this.searchesMessages = this.isErasure && question.written!.searchesValue
+    const isOfRecord = (name: string): boolean =>
+      isRecordName(name) || (isOwnName(name) && !views.some(({ shown }) => shown.yielded.includes(folded(name))))
+    this.searchesMessages = this.isErasure && question.written!.besideSearch?.every(isOfRecord) === true
     this.#question = question
     this.#views = question.views.map((view, at) => new WholeView(view, lacking[at]!, this, question.keepsFirstValues === true))
     this.#readings = new SecondReadings(question.sql, this, this.#views)
