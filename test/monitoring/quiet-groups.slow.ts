@@ -279,18 +279,18 @@ test('records that a restarted consumer may have skipped in a partition without 
 })
 
 test('a share group that was never measured with a member is reported until it has been idle for a week', async () => {
-  const topic = { name: 'jobs', id: await cluster.createTopic('jobs', broker) }
-  await write('jobs')
-  const member = await new ShareConsumer(client, 'workers', topic).join()
+  const topic = { name: 'chores', id: await cluster.createTopic('chores', broker) }
+  await write('chores')
+  const member = await new ShareConsumer(client, 'cleaners', topic).join()
   await member.heartbeat(-1)
-  const topics = [{ topicName: 'jobs', partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+  const topics = [{ topicName: 'chores', partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
   await eventually('a start offset', async () => {
-    const { errorCode, responses } = await client.send(AlterShareGroupOffsets, 0, { groupId: 'workers', topics })
+    const { errorCode, responses } = await client.send(AlterShareGroupOffsets, 0, { groupId: 'cleaners', topics })
     return errorCode === 0 && responses[0]!.partitions[0]!.errorCode === 0
   })
-  await shown('workers', 'jobs')
+  await shown('cleaners', 'chores')
   aheadMs += 600_000
-  assert.partialDeepStrictEqual(await shown('workers', 'jobs'), { cause: 'no-member', severity: 'info' })
+  assert.partialDeepStrictEqual(await shown('cleaners', 'chores'), { cause: 'no-member', severity: 'info' })
   aheadMs += 7 * DAY_MS
-  assert.equal((await shown('workers', 'jobs')).severity, undefined)
+  assert.equal((await shown('cleaners', 'chores')).severity, undefined)
 })
