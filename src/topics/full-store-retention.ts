@@ -8,8 +8,10 @@ import { DeltaError } from '../../storage/delta/errors.ts'
 import { loadTable, readLogBytes, withoutColumnStats } from '../../storage/delta/load.ts'
 import { isTableOf } from '../../storage/delta/schema.ts'
 import type { TableFile } from '../../storage/delta/snapshot.ts'
+import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Env } from '../../storage/env.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
 import { isMirror } from '../../storage/journal/links.ts'
 import { expiredFiles } from '../../storage/maintenance/expired-files.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
@@ -110,6 +112,19 @@ export async function expireInFullStore(
     const message = `The object store is full, and the expired files of ${topic.name} could not all be deleted: ${error.message}`
     return topicError(KafkaError.KAFKA_STORAGE_ERROR, message)
   }
+}
+
+/** Lets the leader apply a shorter retention at once if the store is full, because `expireInFullStore` waits for that. */
+export function watchRetentions(journal: Journal, engine: StorageEngine, { config, isFull }: FullStoreParts): void {
+  let seen = journal.state.topics
+  journal.watch(() => {
+    const before = seen
+    seen = journal.state.topics
+    for (const topic of seen === before ? [] : seen.values()) {
+      const old = before.get(topic.id) ?? topic
+      if (old.configs !== topic.configs && shortens(topic, old, config)) engine.checkRetention(topic.id, isFull)
+    }
+  })
 }
 
 async function filesOf(

@@ -15,6 +15,7 @@ import { Leaders } from '../cluster/leaders.ts'
 import { ProducerIds } from '../metadata/producer-ids.ts'
 import { ResourceConfigs } from '../resource-configs/resource-configs.ts'
 import { proveEmpty } from '../topics/loss-guard.ts'
+import { watchRetentions } from '../topics/full-store-retention.ts'
 import { Topics } from '../topics/topics.ts'
 import { Users } from '../metadata/users.ts'
 import { Zones, routesByZone } from '../cluster/zones.ts'
@@ -56,6 +57,7 @@ export function startCoordinators(
   const isFull = async (): Promise<boolean> =>
     journal.isStoreFull || watched.isFull || (await isFullForPeers(leaders, peers, engine.incarnation))
   const fullStore = { store: plainStore, checkpoints: tables.checkpoints, config, env, log, isFull }
+  watchRetentions(journal, engine, fullStore)
   const topics = new Topics({ journal, engine, member, attached, fullStore, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
   const acls = new AclStore(journal, env.clock)

@@ -59,8 +59,6 @@ export function startStoreMonitor(
       brokers,
     })
   const isFull = (): boolean => journal.isStoreFull || watched.isFull
-  // On a full store, the request for a shorter retention waits until the leader has applied it (`full-store-retention.ts`).
-  const unwatch = journal.watch(() => isFull() && engine.checkRetention())
   let roomAtMs = -Infinity
   const makeRoom = async (): Promise<void> => {
     if (clock.monotonic() < roomAtMs) return
@@ -92,7 +90,6 @@ export function startStoreMonitor(
     monitor,
     async close(timeoutMs) {
       isStopping = true
-      unwatch()
       if (!engine.isFenced) await within(clock, timeoutMs, monitor.run(ofJournal))
       scope.cancel()
     },

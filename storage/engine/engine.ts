@@ -548,9 +548,10 @@ export class StorageEngine implements PartitionHost {
     startTableChecks(services, options, () => this.#flushing(), this.#retention)
   }
 
-  /** Applies the retention of all topics now, rather than at the next periodic check. */
-  checkRetention(): void {
-    this.#scope.spawn(() => this.#retention.check(this.#flushing()))
+  /** Applies the retention of a topic now, rather than at the next periodic check, if `isUrgent` says so. */
+  checkRetention(id: TopicId, isUrgent: () => Promise<boolean>): void {
+    const shards = (): LedShard[] => this.#flushing().filter(({ topicId }) => topicId === id)
+    if (shards().length > 0) this.#scope.spawn(async () => void ((await isUrgent()) && (await this.#retention.check(shards()))))
   }
 
   #startDuties(): void {

@@ -31,6 +31,9 @@ const rareChecks = { '--log-retention-check-interval-ms': String(DAY_MS) }
 /** While it is full, it refuses all writes. The deletion of a data file ends that. */
 class FillingStore extends MemoryStore {
   isFull = false
+  /** Writes up to this size succeed all the same. */
+  roomBytes = -1
+  refusals = 0
   /** Large data files are written only after that. */
   readonly freed = Promise.withResolvers<void>()
   hasWaitingFile = false
@@ -40,12 +43,12 @@ class FillingStore extends MemoryStore {
       this.hasWaitingFile = true
       await this.freed.promise
     }
-    this.#assertSpace()
+    this.#assertSpace(body)
     await super.put(key, body)
   }
 
   override async putIfAbsent(key: string, body: readonly Uint8Array[]): Promise<PutOutcome> {
-    this.#assertSpace()
+    this.#assertSpace(body)
     return await super.putIfAbsent(key, body)
   }
 
@@ -56,8 +59,10 @@ class FillingStore extends MemoryStore {
     this.freed.resolve()
   }
 
-  #assertSpace(): void {
-    if (this.isFull) throw new StoreError('full', 'no space left')
+  #assertSpace(body: readonly Uint8Array[]): void {
+    if (!this.isFull || bodyBytes(body) <= this.roomBytes) return
+    this.refusals++
+    throw new StoreError('full', 'no space left')
   }
 }
 
@@ -75,6 +80,7 @@ async function scene(t: TestContext, flags: Flags = {}) {
     topic,
     shard,
     create,
+    cluster,
     connect: () => broker.connect(),
     write: async (name: string): Promise<void> => {
       await produceOk(await broker.connect(), { name }, batchOf([{ value: randomBytes(10_000) }]))
@@ -259,4 +265,21 @@ test('a running backup does not keep a store full, and is complete', async t => 
     { keepMs: null, isFull: false, onProgress: () => {}, warn: assert.fail },
   )
   assert.deepEqual([freeing !== undefined, await store.list(folder), lossWarning, topics], [true, [], null, 2])
+})
+
+test('a leader that has had no write refused applies the shorter retention at once', async t => {
+  const flags = { ...rareChecks, '--auto-leader-rebalance-enable': 'false' }
+  const { store, cluster, shard, connect } = await scene(t, flags)
+  const idle = await cluster.add(1, flags)
+  await cluster.createTopic('old', idle, 1)
+  await produceOk(await idle.connect(), { name: 'old' }, batchOf([{ value: randomBytes(10_000) }]))
+  const led = await shard('old')
+  await eventually('the resumption of the table', () => led.phase === 'flushing')
+  await led.flushForRead()
+  Object.assign(store, { isFull: true, roomBytes: LARGE_FILE_BYTES })
+  const produced = produceOk(await connect(), { name: 't' }, batchOf([{ value: randomBytes(3 * LARGE_FILE_BYTES) }]))
+  await eventually('a refused write', () => store.refusals > 0)
+  await shorten(await connect(), 'old')
+  assert.equal(led.table.snapshot.bytes, 0)
+  await produced
 })
