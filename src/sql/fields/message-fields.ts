@@ -35,7 +35,7 @@ import type { LackingFiles } from './lacking-files.ts'
 import { parsedFieldsIn } from './parsed-fields.ts'
 import type { ParsedFields } from './parsed-fields.ts'
 import type { Statement } from './statement.ts'
-import { bytesColumn, cureOf, headerColumn, listText, rowAlias, rowsOfRecords, templateAlias } from './topic-view.ts'
+import { bytesColumn, cureOf, hasOffsets, headerColumn, listText, rowAlias, rowsOfRecords, templateAlias } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 
 /** Which rows are searched for fields: the first that the statement is about, all of these, or all of the topic. */
@@ -351,7 +351,7 @@ export class MessageFields {
   /** A row in which a field without a column is `[]` or `{}` lacks no value, so no mark of its file tells of it. */
   #emptyGaps(names: readonly string[], mayLack: string, decoded: DecodedFields | undefined): RowGap[] {
     const mayLackAny = this.mayLackEmpties || (decoded !== undefined && !this.storesBytes)
-    if (names.length === 0 || !mayLackAny || !this.#view.hasRecords) return []
+    if (names.length === 0 || !mayLackAny || !hasOffsets(this.#view)) return []
     const rows = emptyRowsOf(names, this.#view)
     const gap = this.#undecodedGap(`${mayLack} AND ${rows}`, decoded)
     return [{ ...gap, close: sighting => this.#emptyRows.add(rows) && gap.close!(sighting) }]

@@ -111,6 +111,11 @@ export function topicViewOf(
   return { ...common, ...rows, columns, records: null, table: { ...table, files }, progress: progress && { ...progress, stale: [] } }
 }
 
+/** Whether each row names its record. The rows of a database's flattened changes do not. */
+export function hasOffsets({ hasRecords, columns }: TopicView): boolean {
+  return hasRecords && columns.some(({ name }) => name === 'offset')
+}
+
 export function fieldsUnder(roots: TopicView['roots'], fields: readonly DeltaField[]): DeltaField[] {
   return roots.flatMap(root => root.reduce(structIn, fields))
 }

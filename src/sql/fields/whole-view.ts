@@ -16,7 +16,7 @@ import { firstValueWords, hasFirstValues, withLastValues } from './repeated-fiel
 import { mayBeOutdated, mayHaveSchemaGaps, schemaGapsOf } from './schema-gaps.ts'
 import type { SchemaGaps } from './schema-gaps.ts'
 import type { Statement } from './statement.ts'
-import { rowAlias, schemaKeysIn } from './topic-view.ts'
+import { hasOffsets, rowAlias, schemaKeysIn } from './topic-view.ts'
 import type { TopicView } from './topic-view.ts'
 import { shapeOf, valuesOf } from './whole-fields.ts'
 import type { FieldRules, FieldSource, ReadMembers, Reading } from './whole-fields.ts'
@@ -239,13 +239,13 @@ export class WholeView {
 
   /** SQL for the record of a row. */
   get place(): Seen {
-    const has = this.topic.hasRecords && this.topic.columns.some(({ name }) => name === 'offset')
-    return has ? { topic: literal(this.topic.topic), partition: `${rowAlias}."partition"`, offset: `${rowAlias}."offset"` } : {}
+    if (!hasOffsets(this.topic)) return {}
+    return { topic: literal(this.topic.topic), partition: `${rowAlias}."partition"`, offset: `${rowAlias}."offset"` }
   }
 
   /** Whether the rows lack their messages, because they come from a current-state table. The topic has them, unless they are gone. */
   get lacksMessages(): boolean {
-    return this.topic.hasMessagesInTopic === true && this.place.offset !== undefined
+    return this.topic.hasMessagesInTopic === true && hasOffsets(this.topic)
   }
 
   #withMessages(): string {
