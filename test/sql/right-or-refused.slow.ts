@@ -574,14 +574,19 @@ test('a filter beside a star finds a field without a column in a late row', asyn
 })
 
 test('a field without a column has its empty lists, also in rows that lack nothing else', async () => {
-  await create('crowded', ['{"id":1,"issue":{"n":1,"labels":[]},"tags":[]}'], { 'bayou.value.columns.max': '2' })
-  await expect('SELECT count(*) FROM crowded', [1])
-  await send('crowded', '{"id":2,"issue":{"n":2,"labels":["bug"]},"tags":["a","b"]}', '{"id":3,"issue":{"n":3},"tags":[]}', '{"id":4}')
-  await expect('SELECT len(tags) FROM crowded ORDER BY id', [0], [2], [0], [null])
-  await expect('SELECT len(tags) FROM current.crowded ORDER BY id', [2], [0], [null])
-  await expect('SELECT len(issue.labels) FROM crowded ORDER BY id', [0], [1], [null], [null])
-  assert.deepEqual((await rowsOf(api, 'SELECT issue FROM crowded ORDER BY id'))[0], [{ n: 1, labels: [] }])
-  const { rows } = await api.call('POST /sql', { sql: 'FROM crowded ORDER BY id', rowFormat: 'objects' })
+  await create('tagged_issues', ['{"id":1,"issue":{"n":1,"labels":[]},"tags":[]}'], { 'bayou.value.columns.max': '2' })
+  await expect('SELECT count(*) FROM tagged_issues', [1])
+  await send(
+    'tagged_issues',
+    '{"id":2,"issue":{"n":2,"labels":["bug"]},"tags":["a","b"]}',
+    '{"id":3,"issue":{"n":3},"tags":[]}',
+    '{"id":4}',
+  )
+  await expect('SELECT len(tags) FROM tagged_issues ORDER BY id', [0], [2], [0], [null])
+  await expect('SELECT len(tags) FROM current.tagged_issues ORDER BY id', [2], [0], [null])
+  await expect('SELECT len(issue.labels) FROM tagged_issues ORDER BY id', [0], [1], [null], [null])
+  assert.deepEqual((await rowsOf(api, 'SELECT issue FROM tagged_issues ORDER BY id'))[0], [{ n: 1, labels: [] }])
+  const { rows } = await api.call('POST /sql', { sql: 'FROM tagged_issues ORDER BY id', rowFormat: 'objects' })
   assert.deepEqual(
     rows.map(({ tags }) => tags),
     [[], ['a', 'b'], [], null],
