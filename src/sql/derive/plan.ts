@@ -7,7 +7,7 @@ import type { RowShape } from '../../topics/row-fields.ts'
 /** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 24). */
 export const planFormat = 5
 
-/** Raise it with each change that gives a query another plan, so that stored queries are compiled again. */
+/** Increase this number whenever the compiler returns a different plan for a query. Stored queries are then compiled again. */
 export const compilerVersion = 1
 
 /** The members of an object, or of the objects in a list, each with its nested members. A null name stands for every key of a map. */

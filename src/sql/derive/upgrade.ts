@@ -84,7 +84,7 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
     const unproved = { ...parts.unproved!, converted }
     return { mayDrop: findings.mayDrop, ...kept, ...parts, cutsTimes: plan.cutsTimes, unproved, sources: pinned }
   }
-  // A plan of 0.10.0 gives the same rows. It only says too little about some inputs, or has a query that is refused now.
+  // A plan from 0.10.0 produces the same rows. It differs only if it lacks details of some inputs, or if the compiler refuses its query.
   if (plan.compiler === undefined && plan.mergesUnions) return kept
   return 'this release compiles its query in another way, so its rows may change. Earlier ones converted fields that are copied now'
 }

@@ -44,7 +44,7 @@ interface Binding {
 }
 
 const VARIANT = primitive('variant')
-/** DuckDB binds any use of this type. But it makes NULL of a function with such an argument, so the plan lacks the uses in its others. */
+/** DuckDB binds any use of this type. But it replaces a call that has such an argument with NULL, which hides the other arguments. */
 const ANY_TYPE = primitive('"null"')
 /** Each takes some plans. */
 const SINGLE_FIELDS_MAX = 32
