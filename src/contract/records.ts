@@ -122,6 +122,10 @@ export const recordRoutes = {
       untilTime: time
         .optional()
         .describe('With `untilEnd`: leave out the records that are at least this new. `time` then also acts as `since`.'),
+      stopAtTime: z
+        .boolean()
+        .optional()
+        .describe('With `untilTime`: end each partition before its first record that is that new, so that the cursor passes none of them.'),
       where: z
         .string()
         .min(1)

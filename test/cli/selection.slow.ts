@@ -99,7 +99,16 @@ test('an open transaction fails the copy of a window only if it holds back recor
 test('a group stays at the first record that is too new, and the preview of a reset says that records are out of order', async () => {
   await run('topics create late -p 1')
   await send('late', [event(1, 1), event(2, 5), event(3, 2), event(4, 6)])
-  assert.deepEqual(await consume('late', '-g', 'g', '--until', `@${day(3)}`), [1, 3])
+  for (const env of [onlyKafka, onlyHttp]) {
+    const until = async (days: number) => {
+      const { out, error } = await bayou(env(), `consume late -g ${env.name} --until @${day(days)}`)
+      return [idsIn(out), /out of order/.test(error)]
+    }
+    assert.deepEqual(await until(3), [[1], true])
+    assert.deepEqual(await until(4), [[], true])
+    assert.deepEqual(await until(6), [[2, 3], false])
+  }
+  assert.deepEqual(await consume('late', '-g', 'g', '--until', `@${day(3)}`, '--where', 'id > 0'), [1])
   assert.deepEqual(await consume('late', '-g', 'g', '-e'), [2, 3, 4])
   for (const env of [onlyKafka, onlyHttp]) {
     const preview = (days: number) => output(env(), `groups reset g --to @${day(days)} --preview`)

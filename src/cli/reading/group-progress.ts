@@ -4,7 +4,6 @@
  */
 import { ApiError } from '../../contract/api-error.ts'
 import type { Input, Output } from '../../contract/routes.ts'
-import { offsetsIn } from '../../http/api/kafka/positions.ts'
 import type { Position } from '../arguments.ts'
 import type { Client } from '../client/client.ts'
 import { usageError } from '../failure.ts'
@@ -12,7 +11,6 @@ import type { Session } from '../session.ts'
 import { Retries } from './retries.ts'
 
 const RESET = 'POST /groups/:group/reset'
-type Time = Extract<Input<typeof RESET>['to'], { time: unknown }>['time']
 type Offsets = Output<typeof RESET>['partitions']
 
 interface Place {
@@ -28,20 +26,15 @@ const STOP_MS = 5000
 export class GroupProgress implements Disposable {
   readonly #api: Client
   readonly #place: Place
-  readonly #untilTime: Time | undefined
   readonly #retries: Retries
   readonly #stop = new AbortController()
   /** What this command has committed last, by partition. */
   #committed = new Map<number, number>()
-  /** By partition, the offset that no commit may pass. */
-  #stops: Promise<Map<number, number>> | undefined
   #next: string | null = null
   #committing: Promise<void> | null = null
   #failure: Error | null = null
 
-  /** With `untilTime`, the group stays at the first record that is too new, so that a later command misses nothing. */
-  constructor({ connect, terminal }: Session, place: Place, untilTime?: Time) {
-    this.#untilTime = untilTime
+  constructor({ connect, terminal }: Session, place: Place) {
     this.#api = connect()
     this.#place = place
     this.#retries = new Retries(terminal)
@@ -99,22 +92,13 @@ export class GroupProgress implements Disposable {
       while (this.#next !== null) {
         const cursor = this.#next
         this.#next = null
-        await this.#commit(this.#untilTime === undefined ? cursor : await this.#heldBack(cursor, this.#untilTime))
+        await this.#commit(cursor)
       }
       this.#committing = null
     } catch (error) {
       this.#failure = error as Error
       this.#stop.abort()
     }
-  }
-
-  /** The first call comes after the reading has fixed its end, so the stops are right for all records that it passes. */
-  async #heldBack(cursor: string, time: Time): Promise<string> {
-    const offsets = offsetsIn(cursor)
-    const stops = await (this.#stops ??= this.#reset({ time }, true).then(
-      all => new Map(all.map(one => [one.partition, Math.max(one.to, one.from ?? 0)])),
-    ))
-    return Array.from(offsets, ([partition, offset]) => `${partition}:${Math.min(offset, stops.get(partition) ?? offset)}`).join(',')
   }
 
   async #commit(cursor: string): Promise<void> {

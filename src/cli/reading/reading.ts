@@ -32,6 +32,8 @@ export interface Reading {
   readonly signal: AbortSignal
 }
 
+const OUT_OF_ORDER =
+  'the timestamps are out of order: the group has stopped at a record that is too new, and gets the older ones after it with a later --until. Leave out --group for the exact window'
 const LAST_MAX = 10_000
 
 export function addReadingOptions(command: Command, defaults: { readonly from: string; readonly until: string }): Command {
@@ -65,9 +67,12 @@ export async function withReading(
     throw usageError('--where cannot be used with --uncommitted: SQL sees only committed records')
   const since = typeof from === 'object' && 'time' in from ? from.time : undefined
   const isolation = options.uncommitted === true ? 'uncommitted' : 'committed'
-  const request: Request = { topic, partition, isolation, since, where, ...endOf(until) }
+  const end = endOf(until)
+  // One offset cannot say that some of the records after it are done, so a later command would repeat them.
+  const stop = group !== undefined && end.untilTime !== undefined && { stopAtTime: true }
+  const request: Request = { topic, partition, isolation, since, where, ...end, ...stop }
   for (const [flag, wanted] of Object.entries({ '--from': from, '--until': until })) await checkOffset(session, request, flag, wanted)
-  using progress = group === undefined ? null : new GroupProgress(session, { group, topic, partition }, request.untilTime)
+  using progress = group === undefined ? null : new GroupProgress(session, { group, topic, partition })
   const start = progress === null ? await startOf(session, request, from) : { cursor: await progress.begin(from) }
   const signal = AbortSignal.any([session.terminal.closed.signal, ...(progress === null ? [] : [progress.signal])])
   try {
@@ -118,12 +123,8 @@ async function startOf({ api }: Session, { topic, partition, isolation }: Reques
   return { cursor: (await api.call('GET /topics/:topic/records', last)).previous }
 }
 
-async function* eventsOf(
-  { api, terminal }: Session,
-  request: Request,
-  start: Partial<Request>,
-  signal: AbortSignal,
-): AsyncGenerator<ReadEvent> {
+async function* eventsOf(session: Session, request: Request, start: Partial<Request>, signal: AbortSignal): AsyncGenerator<ReadEvent> {
+  const { api, terminal } = session
   let { limit } = request
   const retries = new Retries(terminal)
   // A pending fetch may take seconds. Closing its connection ends it.
@@ -138,10 +139,13 @@ async function* eventsOf(
         start = { cursor: event.cursor }
         retries.noteSuccess()
       }
-      return
+      break
     } catch (error) {
       if (signal.aborted) return
       await retries.after(error)
     }
   }
+  if (request.stopAtTime !== true || limit === 0) return
+  for await (const { records } of eventsOf(session, { ...request, stopAtTime: false, limit: 1 }, start, signal))
+    if (records.length > 0) terminal.warn(OUT_OF_ORDER)
 }

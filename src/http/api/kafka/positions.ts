@@ -13,6 +13,8 @@ type Reading = Omit<Checked<'GET /topics/:topic/records'>, 'direction' | 'limit'
 interface Until {
   readonly untilOffset?: number | undefined
   readonly window?: Window
+  /** Whether each partition ends before its first record that is too new for the window. */
+  readonly stopAtTime?: boolean | undefined
   /** Returns by partition the offset below which the records can be read, if that may be less than the last stable offset. */
   readonly readableEnds?: (() => Promise<ReadonlyMap<number, number>>) | undefined
 }
@@ -54,7 +56,7 @@ export async function positionsOf(
 }
 
 /**
- * Like `positionsOf`, for a reading that goes to the end, or to an earlier offset. `warning` is set if an open transaction makes it end
+ * Like `positionsOf`, for a reading that goes to the end, or to an earlier offset or time. `warning` is set if an open transaction makes it end
  * before that, unless all the records that it holds back lie outside of the window.
  */
 export async function positionsToEnd(
@@ -70,9 +72,12 @@ export async function positionsToEnd(
   const stable = await positionsOf(input, 'earliest', context, of)
   const readable = await input.readableEnds?.()
   const all = stable.map(one => ({ ...one, end: Math.max(one.offset, Math.min(one.end, readable?.get(one.partition) ?? Infinity)) }))
-  const positions = all.map(one => ({ ...one, end: Math.min(one.end, Math.max(one.offset, untilOffset)) }))
+  // After the ends, so that no record before them is overlooked.
+  const atTime = input.stopAtTime === true && window.untilMs < Infinity ? await offsetsAt(context, places, window.untilMs, options) : []
+  const stops = places.map((_, index) => Math.min(untilOffset, (atTime[index] ?? -1) === -1 ? Infinity : atTime[index]!))
+  const positions = all.map((one, index) => ({ ...one, end: Math.min(one.end, Math.max(one.offset, stops[index] ?? Infinity)) }))
   const cut = all
-    .map((one, index) => ({ ...one, left: Math.min(highWatermarks[index] ?? 0, untilOffset) - one.end }))
+    .map((one, index) => ({ ...one, left: Math.min(highWatermarks[index] ?? 0, stops[index] ?? 0) - one.end }))
     .filter(({ left }) => left > 0)
   if (window !== ALL_TIME) {
     const held = cut.map(one => ({ partition: one.partition, from: one.end, to: one.end + one.left }))
