@@ -124,6 +124,29 @@ test('a later file widens the columns, and one that conflicts is refused', async
   assert.equal((await send(endless, '--infer-types')).code, 0)
 })
 
+test('a file does not change the type of the values that a topic has', async () => {
+  const topic = await newTopic(api, 1)
+  const input = '{"price":1.23456,"note":"abcd","tags":{"a":1},"items":[{"n":1,"cost":0.125}],"code":1}\n{"code":"x"}\n'
+  await output(env, ['produce', topic], { input })
+  const send = async (query: string) => await bayou(env, ['produce', topic, await parquet(`SELECT ${query}`)])
+  for (const [query, problem] of [
+    ['1.25::DECIMAL(4,2) price', /price has the type decimal\(4,2\), but numbers without a type hint in the topic/],
+    ['NULL::DECIMAL(4,2) price', /price has the type decimal/],
+    [`'ab'::BLOB note`, /note has the type base64/],
+    [`MAP {'a': 'x'} tags`, /tags has the type map/],
+    ['[{cost: 1.5}] items', /items.cost has the type decimal/],
+    [`[{n: 'x'}] items`, /items.n has the type text, but numbers in the topic/],
+    [`'y' code`, /code has the type text, but numbers and texts in the topic/],
+  ] as const)
+    await fails(send(query), 1, problem)
+  await fails(
+    send(`2.5::DOUBLE price, 'e' note, {a: 2} tags, 3 code, 1.5 tax`),
+    0,
+    /has got the type hints price:double, tax:decimal\(2,1\)\n/,
+  )
+  assert.deepEqual(await tableOf(topic, ['price']), { price: 'DOUBLE [1.23456, NULL, 2.5]' })
+})
+
 test('a wide file gets all its columns, also with commas in their names', async () => {
   const columns = Array.from({ length: 250 }, (_, at) => `${at}.5::DECIMAL(5,1) AS "net${at < 200 ? '__' : ', '}c${at}"`)
   await output(env, ['produce', 'wide', await parquet(`SELECT ${columns.join()}`)])

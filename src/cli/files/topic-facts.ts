@@ -10,14 +10,14 @@ const RECENT_RECORDS = 1000
 /** The default of `message.timestamp.after.max.ms`. */
 const AHEAD_MS = 3_600_000
 
+/** What a JSON value looks like. */
+export type ValueKind = ColumnType | 'object'
+
 /** The fields that have one type in the newest records. */
 export async function recentTypes(api: Api, detail: TopicDetail | null): Promise<Map<string, ColumnType>> {
-  if (detail?.operations.includes('READ') !== true) return new Map()
-  const { records } = await api.call('GET /topics/:topic/records', { topic: detail.name, from: 'latest', limit: RECENT_RECORDS })
   const types = new Map<string, ColumnType | null>()
-  for (const { value } of records) {
-    const object = typeof value === 'string' && value.startsWith('{') ? messageOrUndefined(value) : undefined
-    for (const [name, member] of Object.entries(object ?? {})) {
+  for (const object of await recentObjects(api, detail)) {
+    for (const [name, member] of Object.entries(object)) {
       if (member === null) continue
       const [type, before = type] = [typeOf(member), types.get(name)]
       const areStrings = [type, before].every(one => one === 'text' || one === 'date')
@@ -25,6 +25,33 @@ export async function recentTypes(api: Api, detail: TopicDetail | null): Promise
     }
   }
   return new Map([...types].filter((entry): entry is [string, ColumnType] => entry[1] !== null))
+}
+
+/** The kinds of values that the newest records have in the fields of a file. Both maps are by the paths that type hints use. */
+export async function recentKinds(
+  api: Api,
+  detail: TopicDetail | null,
+  types: ReadonlyMap<string, string>,
+): Promise<Map<string, Set<ValueKind>>> {
+  const kinds = new Map<string, Set<ValueKind>>()
+  const note = (path: string, value: unknown): void => {
+    if (!types.has(path)) return
+    for (const element of [value].flat(Infinity).filter(one => one !== null)) {
+      const kind = typeOf(element) ?? 'object'
+      kinds.getOrInsert(path, new Set()).add(kind)
+      if (kind === 'object')
+        for (const [name, member] of Object.entries(element as object)) note(`${path}.${types.get(path) === 'map' ? '*' : name}`, member)
+    }
+  }
+  for (const object of await recentObjects(api, detail)) for (const [name, member] of Object.entries(object)) note(name, member)
+  for (const found of kinds.values()) if (found.has('text')) found.delete('date')
+  return kinds
+}
+
+async function recentObjects(api: Api, detail: TopicDetail | null): Promise<object[]> {
+  if (detail?.operations.includes('READ') !== true) return []
+  const { records } = await api.call('GET /topics/:topic/records', { topic: detail.name, from: 'latest', limit: RECENT_RECORDS })
+  return records.map(({ value }) => (typeof value === 'string' && value.startsWith('{') ? messageOrUndefined(value) : undefined) ?? {})
 }
 
 function typeOf(value: unknown): ColumnType | null {

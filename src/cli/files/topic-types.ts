@@ -6,9 +6,9 @@ import type { Hint, HintPair } from '../../../storage/values/json-forms/hints.ts
 import { ApiError } from '../../contract/api-error.ts'
 import type { TopicDetail } from '../../contract/topics.ts'
 import type { Client } from '../client/client.ts'
-import type { ColumnType } from './csv-readings.ts'
 import { invalid } from './refusal.ts'
-import { recentTypes } from './topic-facts.ts'
+import { recentKinds } from './topic-facts.ts'
+import type { ValueKind } from './topic-facts.ts'
 
 export const INFER_HINT = 'To send the rows all the same, and let the table infer its types from them, use --infer-types.'
 
@@ -22,6 +22,8 @@ const LISTED_MAX = 5
 const evident: ReadonlySet<string> = new Set(['bigint', 'boolean', 'date', 'timestamp', 'local-timestamp'])
 /** The records that a topic has may not fit into a narrow column. */
 const wide: Replacements = { int: 'bigint', float: 'double' }
+/** These types do not hold all values of their kind, or give them another meaning. */
+const RETYPING = /^(decimal|base64|map)/
 /** For a cluster that can still be rolled back. */
 const old: Replacements = { ...wide, string: null, time: 'text' }
 const wholeDigits: Replacements = { int: 'decimal(10,0)', bigint: 'decimal(19,0)' }
@@ -62,7 +64,7 @@ export async function carryTypes(api: Client, topic: string, detail: TopicDetail
     const { configs } = await api.call('GET /topics/:topic/configs', { topic })
     const config = (wanted: string): string => configs.find(({ name }) => name === wanted)?.value ?? ''
     if (config('bayou.value.format') === 'bytes') return []
-    const [own, known, columns] = [pairsIn(config(HINTS)), await recentTypes(api, detail), columnsFor(byPath)]
+    const [own, known, columns] = [pairsIn(config(HINTS)), await recentKinds(api, detail, byPath), columnsFor(byPath)]
     const set = async (replacements: Replacements, wanted: Wanted): Promise<HintPair[]> => {
       const hints = withTypes(own, wanted, known, replacements)
       const added = hints.filter(hint => !own.includes(hint))
@@ -87,11 +89,11 @@ export async function carryTypes(api: Client, topic: string, detail: TopicDetail
   }
 }
 
-/** Returns the hints `own` with those that `types` need. `known` are the types of the topic's newest records. Throws ApiError. */
+/** Returns the hints `own` with those that `types` need. `known` are the kinds in the topic's newest records. Throws ApiError. */
 function withTypes(
   own: readonly HintPair[],
   { byPath: types, blanks, texts }: Wanted,
-  known: ReadonlyMap<string, ColumnType>,
+  known: ReadonlyMap<string, ReadonlySet<ValueKind>>,
   replacements: Replacements,
 ): HintPair[] {
   const conflict = (path: string, present: string): ApiError =>
@@ -103,14 +105,20 @@ function withTypes(
   const ownType = typeFinder(own)
   for (const path of texts) if (!types.has(path) && ownType(path) === undefined) needed.set(path, 'text')
   for (const [path, type] of types) {
-    const [hint, kind] = [ownType(path), known.get(path)]
-    if (hint === undefined && kind !== undefined && kind !== kindOf(type)) throw conflict(path, `${kind}s`)
+    const hint = ownType(path)
     const wanted = hint === undefined ? type : joined(hint, type)
     if (wanted === null) throw conflict(path, `the hint ${hint}`)
     const usable = Object.hasOwn(replacements, wanted) ? replacements[wanted]! : wanted
-    if (hint === undefined && kind === undefined && blanks.has(path)) needed.set(path, `${usable}!`)
+    const kinds = hint === undefined && usable !== null ? known.get(path) : undefined
+    if (kinds !== undefined) {
+      // A hint also applies to the records that the topic has.
+      const listed = Array.from(kinds, kind => `${kind}s`).join(' and ')
+      if (!kinds.has(kindOf(type)) || (kinds.size > 1 && needsHint(path, usable))) throw conflict(path, listed)
+      if (RETYPING.test(type)) throw conflict(path, `${listed} without a type hint`)
+    }
+    if (hint === undefined && kinds === undefined && blanks.has(path)) needed.set(path, `${usable}!`)
     // Text stays text without a hint, and a new hint would make the table backfill.
-    else if (wanted !== hint && (hint !== undefined || (needsHint(path, usable) && !(usable === 'text' && kind === 'text'))))
+    else if (wanted !== hint && (hint !== undefined || (needsHint(path, usable) && !(usable === 'text' && kinds !== undefined))))
       needed.set(path, usable)
   }
   // A hint cannot have a comma, or spaces at its ends, but `*` matches them.
@@ -152,10 +160,10 @@ function joined(present: string, type: string): string | null {
 }
 
 /** What the JSON of a type looks like. */
-function kindOf(type: string): ColumnType | null {
+function kindOf(type: string): ValueKind {
   if (/^(int|bigint|float|double|decimal)/.test(type)) return 'number'
   if (type === 'date' || type.endsWith('timestamp')) return 'date'
-  return type === 'boolean' ? type : type === 'map' || type === 'struct' ? null : 'text'
+  return type === 'boolean' ? type : type === 'map' || type === 'struct' ? 'object' : 'text'
 }
 
 /** Counts the keys of maps too, and leaves room for the nanoseconds of times. Throws ApiError. */
