@@ -143,10 +143,12 @@ function canonical(value: unknown): string {
   return Number.isNaN(numberOf(value)) ? String(value) : numberOf(value).toPrecision(12)
 }
 
-/** A column of text has each number as it was written, so `4` and `4e0` are two groups, as they are in DuckDB's `read_json`. */
+/** As in DuckDB's `read_json`, the texts `"4"` and `"4e0"` may be groups beside the number. Two groups of one number are wrong. */
 function withJoinedTexts(counts: unknown[][]): unknown[][] {
-  const groups = Map.groupBy(counts, row => (typeof row[0] === 'string' || canonical(row[0]) === '{}' ? canonical(row[0]) : row))
-  return Array.from(groups.values(), same => [same[0][0], sum(same.map(([, count]) => Number(count)))])
+  const isNoText = ([value]: unknown[]) => typeof value !== 'string' && canonical(value) !== '{}'
+  return [...Map.groupBy(counts, ([value]) => canonical(value)).values()].flatMap(same =>
+    same.filter(isNoText).length > 1 ? same : [[same[0][0], sum(same.map(([, count]) => Number(count)))]],
+  )
 }
 
 const sorted = (rows: unknown[][]) => rows.map(row => row.map(canonical).join(' ')).sort()
