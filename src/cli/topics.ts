@@ -250,7 +250,7 @@ async function deleteForGood(api: Session['api'], topic: string, id: string): Pr
 async function undelete({ api, terminal, show }: Session, { as, id, replaceEmpty }: Options, topic: string): Promise<void> {
   const result = await api.call('POST /deleted-topics/:topic/undelete', { topic, as, id, replaceEmpty })
   show(result, () => terminal.line(`Undeleted the topic ${topic}${result.name === topic ? '' : ` as ${result.name}`}.`))
-  for (const warning of result.warnings) terminal.note(warning)
+  for (const warning of result.warnings) terminal.warn(warning)
 }
 
 async function purge({ api, terminal, show, confirm }: Session, { id }: Options, topic: string): Promise<void> {

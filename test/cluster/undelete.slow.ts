@@ -75,7 +75,7 @@ test('a topic comes back with its records, configs and offsets, also beside a ne
   const successor = await cluster.add(1)
   const atSuccessor = await successor.connect()
   await cluster.move(internalBundle, successor)
-  await output(env, 'topics undelete orders --as saved')
+  await fails(bayou(env, 'topics undelete orders --as saved'), 0, /warning: The folder topics\/orders has the table of saved/)
   const saved = { ...old, name: 'saved' }
   assert.deepEqual([await valuesOf(atSuccessor, saved), await valuesOf(atSuccessor, anew)], [['1', '2', '3', '4'], ['new']])
   assert.deepEqual([await committed(atSuccessor, 'saved'), await committed(atSuccessor, 'orders')], [2, 1])
