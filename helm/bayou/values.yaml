@@ -198,6 +198,11 @@ schemas: []
 #     # User whose permissions the query runs with. Defaults to the first super user.
 #     owner: admin
 derived: []
+# Views (named SQL queries). With `every`, a view is also a table. `owner` is as for a derived topic.
+#   - name: revenue
+#     sql: SELECT country, sum(total) AS total FROM orders GROUP BY ALL
+#     every: 1m
+views: []
 # Client quotas.
 #   - user: shop
 #     limits: { producer_byte_rate: 10485760 }

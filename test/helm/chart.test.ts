@@ -173,6 +173,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
       topics: [{ name: 'orders' }],
       schemas: [{ schema: 'syntax = "proto3";\nmessage Order { int64 id = 1; }' }],
       derived: [{ sql: "SELECT id, '{{ x }} # y' AS z FROM orders WHERE id > 0", configs: { 'retention.ms': '2592000000' } }],
+      views: [{ name: 'totals', everyMs: 60_000 }],
       quotas: [{ entity: { user: null }, limits: new Map(Object.entries({ producer_byte_rate: 10_485_760, consumer_byte_rate: null })) }],
       acls: [{ name: 'masked' }],
     })

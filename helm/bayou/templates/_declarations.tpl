@@ -34,7 +34,7 @@ pod, the settings file also keeps the ACLs. BAYOU_ACLS replaces them with an emp
 
 {{/* The declarations file. Each entry is one line of JSON. */}}
 {{- define "bayou.declarations" -}}
-{{- $sections := pick .Values "topics" "schemas" "derived" "quotas" -}}
+{{- $sections := pick .Values "topics" "schemas" "derived" "views" "quotas" -}}
 {{- if include "bayou.declaresAcls" . }}{{ $_ := set $sections "acls" .Values.authorization.acls }}{{ end -}}
 {{- range $name, $entries := $sections -}}
 {{- if $entries }}

@@ -12,4 +12,5 @@ derived:
     owner: shop
     sql: "SELECT id, '{{ x }} # y' AS z FROM orders WHERE id > 0"
     configs: { retention.ms: 2592000000 }
+views: [{ name: totals, sql: SELECT count(*) FROM orders, every: 1m }]
 quotas: [{ user: <default>, limits: { producer_byte_rate: 10485760, consumer_byte_rate: null } }]
