@@ -48,7 +48,10 @@ const commands: Readonly<Record<string, Entry>> = {
     implied: 'list',
     load: async () => (await import('./view.ts')).view,
   },
-  apply: { summary: 'apply a file that declares topics, schemas, quotas and ACLs', load: async () => (await import('./apply.ts')).apply },
+  apply: {
+    summary: 'apply a file that declares topics, schemas, views, ACLs and more',
+    load: async () => (await import('./apply.ts')).apply,
+  },
   erase: { summary: 'permanently erase records from a topic and the object store', load: async () => (await import('./erase.ts')).erase },
   table: { summary: "inspect a topic's Delta table", load: async () => (await import('./table.ts')).table },
   attach: { summary: 'expose a Delta table written by another program as a topic', load: async () => (await import('./attach.ts')).attach },

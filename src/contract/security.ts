@@ -59,7 +59,9 @@ export const securityRoutes = {
     exposes: 'change',
     input: user,
     output: z.object({
-      warnings: z.array(z.string()).describe("Warnings about derived topics that keep running with the deleted user's permissions."),
+      warnings: z
+        .array(z.string())
+        .describe("Warnings about derived topics and views that keep running with the deleted user's permissions."),
     }),
   },
   'GET /acls': {

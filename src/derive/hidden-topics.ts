@@ -2,7 +2,7 @@
 import { onTopic } from '../callers/caller.ts'
 import type { Caller } from '../callers/caller.ts'
 
-const HIDDEN = '(hidden)'
+export const HIDDEN = '(hidden)'
 
 /** Returns a function that replaces those of the names. It works on finished texts, because reasons for a stop and receipts are stored so. */
 export function hidingTopics(names: readonly string[], caller: Caller): (text: string) => string {

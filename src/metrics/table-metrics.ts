@@ -25,7 +25,7 @@ export class TableMetrics {
     this.#flushSeconds = make.histogram('bayou_flush_seconds', 'Time to flush a topic to its table', flushSeconds)
     this.#valuesAsBytes = make.counter(
       'bayou_values_whole_total',
-      'Messages in topics with typed columns that were stored as raw bytes in the `value` column, by reason',
+      'Messages in topics with typed columns that were stored as raw bytes, by reason',
       ['reason'],
     )
     this.#appendedRows = make.counter('bayou_appended_rows_total', 'Rows appended to tables by external writers that became records')

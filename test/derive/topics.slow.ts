@@ -290,15 +290,21 @@ test('a derived topic has the rights of its owner, and its readers need none on 
     assert.deepEqual(receipt.notReached, ['Rows of (hidden) that are left. Erase in (hidden) too.'])
   })
 
-  await t.test('the deletion of a user and the doctor name the topics that go on under its name', async () => {
+  await t.test('the deletion of a user and the doctor name the topics and views that go on under its name', async () => {
     const findings = async () => (await admin.call('GET /doctor', {})).findings.filter(({ id }) => id === 'derived.owner')
+    await admin.call('POST /acls', acl('cy', 'ALL', '@view:counts'))
+    await apiAt(urlOf(cluster.brokers[0]!), login('cy', 'cy-secret')).call('POST /views', {
+      name: 'counts',
+      sql: 'SELECT count(*) FROM published',
+    })
     assert.deepEqual(await findings(), [])
-    assert.match((await admin.call('DELETE /users/:user', { user: 'cy' })).warnings.join(), /permissions of cy: team.copy\./)
+    assert.match((await admin.call('DELETE /users/:user', { user: 'cy' })).warnings.join(), /permissions of cy: team.copy, views.counts\./)
     assert.match(
       (await findings()).map(({ severity, message }) => `${severity} ${message}`).join(),
-      /^warning .*permissions of cy: team.copy\.$/,
+      /^warning .*permissions of cy: team.copy, views.counts\.$/,
     )
     await admin.call('PATCH /derived-topics/:topic', { topic: 'team.copy', sql: 'SELECT id FROM published' })
+    await admin.call('PATCH /views/:view', { view: 'counts', sql: 'SELECT count(*) FROM published' })
     assert.deepEqual(await findings(), [])
   })
 })

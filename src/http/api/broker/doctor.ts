@@ -13,7 +13,7 @@ import { linkStatuses } from './links.ts'
 import { transactionFindings } from './long-transactions.ts'
 import { isServing, troublesOf } from './overview.ts'
 import { askAll } from './reports.ts'
-import { ownerFindings } from '../../../doctor/derived-owners.ts'
+import { ownerFindings } from '../../../doctor/query-owners.ts'
 import { problemsOf, visibleDerived } from '../../../derive/admin/status.ts'
 
 export async function findingsOf(context: BrokerContext): Promise<Finding[]> {

@@ -32,7 +32,7 @@ import { tableOperations } from './tables.ts'
 import { summarizeTopics } from './topic-summaries.ts'
 import { declarationOperations } from './declarations.ts'
 import { derivedOperations } from './derived.ts'
-import { ownerWarnings } from '../../../doctor/derived-owners.ts'
+import { ownerWarnings } from '../../../doctor/query-owners.ts'
 import { viewOperations } from '../views/operations.ts'
 
 const PAGE_TURN_MS = 2000

@@ -46,7 +46,11 @@ export const securityOperations: Operations<keyof typeof securityRoutes> = {
       check((await context.kafka.send(AlterUserScramCredentials, 0, { deletions, upsertions: [] })).results[0]!, `user ${name}`)
     }
     // Kafka has no API for derived topics.
-    return { warnings: [`Any derived topics that ${name} owns keep running with that user's permissions. Run bayou doctor to list them.`] }
+    return {
+      warnings: [
+        `Any derived topics and views that ${name} owns keep running with that user's permissions. Run bayou doctor to list them.`,
+      ],
+    }
   },
 
   async 'GET /acls'({ principal, resourceType, resourceName }, { kafka }) {
