@@ -115,6 +115,7 @@ test('a parameter is a value, whatever its text', async () => {
     }
   })
   await fc.assert(property, { numRuns: 30 })
+  await assert.rejects(withParameters(connection, 'SELECT ?', JSON.parse('[[9007199254740993]]') as number[][]), /beyond 2\^53/)
   await assert.rejects(withParameters(connection, 'SELECT ?, ?', [1]), /\$2 has no value/)
   await assert.rejects(withParameters(connection, 'SELECT $a', { a: 1, b: 2 }), /no parameter \$b/)
   await assert.rejects(withParameters(connection, `SELECT ${'$1, '.repeat(30)}`, ['x'.repeat(100_000)]), /more than 2,000,000 characters/)

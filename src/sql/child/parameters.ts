@@ -36,5 +36,7 @@ export async function withParameters(connection: DuckDBConnection, sql: string, 
 
 function constantOf(value: Parameter): string {
   if (Array.isArray(value)) return `[${value.map(constantOf).join(', ')}]`
+  if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER)
+    throw new SqlError('invalid', 'a parameter is a number beyond 2^53, which JSON may have rounded', 'Pass it as a string.')
   return `(${typeof value === 'string' ? literal(value) : String(value)})`
 }
