@@ -69,6 +69,9 @@ test('a condition finds a value of another type in a list, and is refused until 
   await refused(preview(`email = 'a' AND {value: 1}.value > 0`), 422, 'INCOMPLETE', /no JSON object/)
   await refused(preview(`email = 'a' AND contains(decode(value, 'replace'), 'a')`), 422, 'INCOMPLETE', /no JSON object/)
   await refused(preview(`email IN (SELECT decode(value) FROM (SELECT 'a'::BLOB AS value))`), 422, 'INCOMPLETE', /no JSON object/)
+  await refused(preview(`email = 'a' OR 'a' IN [decode(h.value) FOR h IN headers]`), 422, 'INCOMPLETE', /no JSON object/)
+  assert.equal((await preview(`email = 'b' AND decode(value) > '' OR contains(decode(value), '"a"')`)).records, 4)
+  assert.equal((await preview(`email = 'a' OR contains(decode("${topic}".value), '"a"')`)).records, 3)
   const search = `(email = 'a' OR contains(decode(value, 'replace'), '"a"'))`
   await refused(preview(`len(people) > 0 AND ${search}`), 422, 'INCOMPLETE', /no JSON object/)
   assert.equal((await preview(`"timestamp" > '2020-01-01' AND ${search}`)).records, 3)

@@ -123,15 +123,21 @@ function besideSearch(condition: Node, inner: ReadonlySet<string>): string[] | n
   if (String(condition.type).startsWith('CONJUNCTION_')) {
     const children = condition['children'] as readonly Node[]
     const all = children.map(child => besideSearch(child, inner))
-    const first = all.find(names => names !== null) ?? null
-    return first === null || condition.type === 'CONJUNCTION_OR' ? first : all.flatMap((names, at) => names ?? columnsIn(children[at]!))
+    const widest = shortestOf(all)
+    return widest === null || condition.type === 'CONJUNCTION_OR' ? widest : all.flatMap((names, at) => names ?? columnsIn(children[at]!))
   }
-  let isFound = false
+  const found: string[][] = []
   walk(condition, ({ column_names: parts = [] }, above) => {
-    const isOuter = parts.length > 1 ? !inner.has(folded(parts.at(-2)!)) : !above.some(outer => 'select_list' in outer)
-    isFound ||= isOuter && functionOf(above.at(-2) ?? {}) === 'decode' && /^(record)?value$/i.test(parts.at(-1) ?? '')
+    const owner = parts.length > 1 ? folded(parts.at(-2)!) : undefined
+    const isOuter = owner === undefined ? !above.some(outer => 'select_list' in outer) : !inner.has(owner)
+    if (isOuter && functionOf(above.at(-2) ?? {}) === 'decode' && /^(record)?value$/i.test(parts.at(-1) ?? ''))
+      found.push(owner === undefined || owner === recordAlias ? [] : [`${owner}.`])
   })
-  return isFound ? [] : null
+  return shortestOf(found)
+}
+
+function shortestOf(lists: readonly (string[] | null)[]): string[] | null {
+  return lists.filter(list => list !== null).toSorted((a, b) => a.length - b.length)[0] ?? null
 }
 
 /** `record.key` counts as `recordKey`. */

@@ -93,7 +93,9 @@ class Answering implements UsingStatement {
     this.written = new Set(inspection.names.map(folded))
     this.isErasure = question.written !== undefined && question.allowIncomplete === undefined
     const isOfRecord = (name: string): boolean =>
-      isRecordName(name) || (isOwnName(name) && !views.some(({ shown }) => shown.yielded.includes(folded(name))))
+      isRecordName(name) ||
+      views.some(({ topic }) => folded(name) === `${folded(topic)}.`) ||
+      (isOwnName(name) && !views.some(({ shown }) => shown.yielded.includes(folded(name))))
     this.searchesMessages = this.isErasure && question.written!.besideSearch?.every(isOfRecord) === true
     this.#question = question
     this.#views = question.views.map((view, at) => new WholeView(view, lacking[at]!, this, question.keepsFirstValues === true))
