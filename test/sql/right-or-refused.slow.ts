@@ -642,3 +642,26 @@ test('a mixed field keeps its values beside a text that the statement takes for 
   await expect('SELECT sum(TRY_CAST(price AS DOUBLE) * qty) FROM floors', [50])
   await refused(api.call('POST /sql', { sql: 'SELECT sum(price * qty) FROM floors' }), 422, 'INCOMPLETE', /price is not always a number/)
 })
+
+test('a text stays a text beside another that the statement takes for a number', async () => {
+  const rows = [
+    { origin: 'a', target: 'x', qty: '1', price: '9.4', n: 1 },
+    { origin: 'b', target: 'y', qty: '2', price: '9.4', n: 2 },
+    { origin: 'd', target: 'a', qty: '3', price: '9', n: 3 },
+  ]
+  await create(
+    'routes',
+    rows.map(one => JSON.stringify(one)),
+    { 'bayou.value.json.hints': 'qty:text,price:text' },
+  )
+  await expect('SELECT origin FROM routes WHERE qty > 1 AND origin < target', ['b'])
+  await expect('SELECT origin FROM routes WHERE qty > 1 AND origin < (SELECT max(target) FROM routes WHERE n = 2) ORDER BY 1', ['b'], ['d'])
+  await expect(`SELECT origin || if(price = 9, '!', '') FROM routes WHERE qty > 1 ORDER BY 1`, ['b'], ['d!'])
+})
+
+test('a text with a fraction is not rounded to the whole number that it is compared with', async () => {
+  await create('weights', ['{"n":1,"qty":"1","kg":"9.4"}', '{"n":2,"qty":"2","kg":"9"}'], { 'bayou.value.json.hints': 'qty:text,kg:text' })
+  for (const rest of ['JOIN (SELECT 9 AS kg) USING (kg)', 'NATURAL JOIN (SELECT 9 AS kg)', 'WHERE qty = n AND kg = n + 8'])
+    await refused(api.call('POST /sql', { sql: `SELECT n FROM weights ${rest}` }), 422, 'INCOMPLETE', /kg is not always .*"9\.4"/)
+  await expect('SELECT kg FROM weights JOIN (SELECT 1 AS qty) USING (qty)', ['9.4'])
+})

@@ -60,6 +60,7 @@ export class SecondReadings {
   readonly #tried = new Map<string, readonly Span[]>()
   /** Two words must not be compared through their stand-ins. */
   #hasComputedEquality = false
+  #misusedTexts: readonly ViewField[] | undefined
 
   constructor(sql: string, statement: Statement, views: readonly WholeView[]) {
     this.#sql = sql
@@ -102,6 +103,7 @@ export class SecondReadings {
     this.#tried.clear()
     this.#conversions.length = 0
     this.#hasComputedEquality = false
+    this.#misusedTexts = undefined
     this.columnNames = undefined
   }
 
@@ -125,7 +127,25 @@ export class SecondReadings {
     return texts.length + mixed.length > 0 && (await this.usesOf([], { anyTyped: [...texts, ...mixed] })) !== null
   }
 
-  /** The same for another statement, which names `more` columns. */
+  /** Returns the fields of text with whose type the statement does not bind. All others must keep it, or a plan shows wrong uses. */
+  async #findMisusedTexts(): Promise<readonly ViewField[]> {
+    const { texts, mixed } = this.#candidates()
+    const binds = async (some: readonly ViewField[]): Promise<boolean> =>
+      (await this.usesOf([], { anyTyped: [...some, ...mixed] })) !== null
+    if (!(await binds(texts))) return []
+    let misused = texts
+    // A text may bind only once the one that it is compared with has its type back.
+    for (let count = Infinity; misused.length < count;) {
+      count = misused.length
+      for (const one of misused) {
+        const others = misused.filter(other => other !== one)
+        if (await binds(others)) misused = others
+      }
+    }
+    return misused
+  }
+
+  /** Whether another statement, which names `more` columns, binds if its text fields may have any type. */
   async bindsWith(sql: string, more: readonly string[]): Promise<boolean> {
     const { texts, mixed } = this.#candidates()
     return (await this.usesOf([], { sql, more, anyTyped: [...texts, ...mixed], mayPivot: true })) !== null
@@ -149,6 +169,23 @@ export class SecondReadings {
     ])
       hasChanged = (await this.#try(one, hasFailed)) || hasChanged
     return hasChanged
+  }
+
+  /** DuckDB rounds a text that it casts to a whole number, so a field that no conversion keeps from that must have no fraction. */
+  async guardTexts(sql: string): Promise<void> {
+    const { texts, mixed } = this.#candidates()
+    const doubles = [...texts, ...mixed].filter(isReadAsNumber)
+    const mayRound = async (some: readonly ViewField[]): Promise<boolean> => {
+      const found = await this.usesOf(some, { sql, doubles, isPlaced: false })
+      return found?.uses.some(({ kind, exactType }) => /^(equality|order)$/.test(kind) && exactType !== 'fraction') !== false
+    }
+    const all = this.#views.flatMap(view =>
+      view.usedFields
+        .filter(field => /^(VARCHAR|JSON)$/.test(commonTypeOf(field)) && !view.readings.has(field.id))
+        .map(field => ({ view, field })),
+    )
+    for (const one of all.length > 1 && !(await mayRound(all)) ? [] : all)
+      if (await mayRound([one])) one.view.readings.set(one.field.id, 'integers')
   }
 
   /** `type` is the one that the value should have. */
@@ -227,8 +264,9 @@ export class SecondReadings {
     const { view, field } = one
     if (this.#tried.has(keyOf(one))) return false
     this.#tried.set(keyOf(one), [])
-    const anyTyped = this.#candidates().texts.filter(other => keyOf(other) !== keyOf(one))
     const complete = await this.usesOf([one])
+    const misused = complete === null ? (this.#misusedTexts ??= await this.#findMisusedTexts()) : []
+    const anyTyped = misused.filter(other => keyOf(other) !== keyOf(one))
     const found = complete ?? (await this.usesOf([one], { anyTyped }))
     if (found === null) return false
     const { uses } = found
@@ -238,7 +276,7 @@ export class SecondReadings {
     if (isNumber && !has('word')) return false
     const isText = field.parts.length === 1 && !isNumber && !has('member')
     // DuckDB may take a VARIANT for a number where it has a function for texts too.
-    const isNumbers = has('order') || (has('number') && (!isText || (await this.usesOf([], { anyTyped })) === null))
+    const isNumbers = has('order', 'number') && (!isText || (await this.usesOf([], { anyTyped })) === null)
     const isComputed = isNumbers || has('equality')
     // A text column has objects as JSON, and a JSON function fails at its other texts.
     const isParsed = has('json') && scalarTypesOf(field)[0] === 'VARCHAR'
@@ -284,7 +322,7 @@ export class SecondReadings {
         after: `) IS NULL THEN NULL::${to === 'VARIANT' ? 'DOUBLE' : to} END`,
       }))
       // The fields of text come first, so each use of any other must show in a plan with their real types.
-      const doubles = anyTyped.filter(other => /^(order|equality)$/.test(other.view.readings.get(other.field.id) ?? ''))
+      const doubles = this.#candidates().texts.filter(isReadAsNumber)
       const context = isText && complete === null ? { anyTyped } : { doubles }
       const left = await this.usesOf([one], { ...context, sql: edited(this.#sql, standIns).sql, isPlaced: false })
       if (left === null || left.uses.some(use => isOpen(use, left))) return false
@@ -341,9 +379,12 @@ function keyOf({ view, field }: ViewField): string {
   return `${view.topic.name}\0${field.id}`
 }
 
+function isReadAsNumber({ view, field }: ViewField): boolean {
+  return /^(order|equality)$/.test(view.readings.get(field.id) ?? '')
+}
+
 function typeWanted(view: WholeView, field: Field): string {
-  const reading = view.readings.get(field.id)
-  return reading === 'order' || reading === 'equality' ? 'DOUBLE' : commonTypeOf(field)
+  return isReadAsNumber({ view, field }) || view.readings.get(field.id) === 'integers' ? 'DOUBLE' : commonTypeOf(field)
 }
 
 /** Returns a reading that serves all uses without a VARIANT, which takes several times as long. */

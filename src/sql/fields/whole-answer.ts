@@ -192,6 +192,7 @@ class Answering implements UsingStatement {
     for (const { messages } of opened) await messages.find('first')
     const takesTexts = conversions.includes('text as number') || conversions.includes('JSON as struct')
     if (opened.length > 0 || (takesTexts && (await this.#readings.tryAll(false)))) return false
+    if (conversions.includes('text as number')) await this.#readings.guardTexts(sql)
     await addConversionGaps(this, views, conversions, this.#readings)
     for (const view of views) {
       const readsValue = (one: WholeView): boolean => one.readFields.some(({ id }) => id === 'value')

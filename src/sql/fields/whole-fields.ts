@@ -20,13 +20,14 @@ import type { Field, Grouping } from './field-tree.ts'
 /**
  * What becomes of the values of a field that are not of its type. Without a reading, they convert exactly or raise an error.
  * - `filtered`: a word is NULL, since the statement drops its row
+ * - `integers`: a text with a fraction raises an error too, since the statement would round it
  * - `order`, `equality`: the field is a DOUBLE that is only compared with numbers in that way, and a word matches none
  * - `presence`: the field is a DOUBLE that only tells whether it has a value
  * - `double`: the field is a DOUBLE, and NULL where a value does not convert
  * - `any`: the field is a VARIANT with every value
  * - `objects`: the same, and a text with a JSON object is that object
  */
-export type Reading = 'filtered' | 'order' | 'equality' | 'presence' | 'double' | 'any' | 'objects'
+export type Reading = 'filtered' | 'integers' | 'order' | 'equality' | 'presence' | 'double' | 'any' | 'objects'
 
 /** The members of a struct that a statement reads, by their names. Null if it reads all of a value. */
 export type ReadMembers = ReadonlyMap<string, ReadMembers> | null
@@ -56,7 +57,7 @@ export function shapeOf(fields: readonly Field[], rules: FieldRules, types?: Rea
   return fields.map(field => {
     const { name } = field
     const reading = rules.readingOf(field)
-    const other = types?.get(field.id) ?? (reading === undefined || reading === 'filtered' ? undefined : typeOfReading(reading))
+    const other = types?.get(field.id) ?? (keepsType(reading) ? undefined : typeOfReading(reading))
     const [first] = field.parts as [Column]
     if (other !== undefined && !isUniform(field)) return { name, physicalName: name, type: other }
     const members = first.type.kind === 'struct' && other === undefined ? shapeOf(fieldsAmong(first.children, rules), rules, types) : null
@@ -68,6 +69,10 @@ export function shapeOf(fields: readonly Field[], rules: FieldRules, types?: Rea
       type: withInnermost(first.field.type, other ?? (members ? { kind: 'struct', fields: members } : own)),
     }
   })
+}
+
+function keepsType(reading: Reading | undefined): reading is 'filtered' | 'integers' | undefined {
+  return reading === undefined || reading === 'filtered' || reading === 'integers'
 }
 
 function typeOfReading(reading: Reading): DeltaType {
@@ -120,7 +125,8 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
     // The plan does not tell a comparison with 1 from one with true.
     if (reading === 'filtered' && !isNumeric(from))
       return `CASE WHEN lower(${value}::VARCHAR) IN (${FLAG_WORDS}) THEN ${fail} ELSE ${toNumber(value, from, { type: common, word: 'NULL' }, fail)} END`
-    if (reading === undefined || reading === 'filtered') {
+    if (reading === 'integers' && from === common) return `CASE WHEN TRY_CAST(${value} AS DOUBLE) % 1 <> 0 THEN ${fail} ELSE ${value} END`
+    if (keepsType(reading)) {
       const isSame = typeText(partShape(part, source)) === typeText(type)
       return common !== '' ? toType(value, from, common, fail) : isSame ? value : fail
     }
