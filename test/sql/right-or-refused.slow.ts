@@ -663,5 +663,7 @@ test('a text with a fraction is not rounded to the whole number that it is compa
   await create('weights', ['{"n":1,"qty":"1","kg":"9.4"}', '{"n":2,"qty":"2","kg":"9"}'], { 'bayou.value.json.hints': 'qty:text,kg:text' })
   for (const rest of ['JOIN (SELECT 9 AS kg) USING (kg)', 'NATURAL JOIN (SELECT 9 AS kg)', 'WHERE qty = n AND kg = n + 8'])
     await refused(api.call('POST /sql', { sql: `SELECT n FROM weights ${rest}` }), 422, 'INCOMPLETE', /kg is not always .*"9\.4"/)
+  await expect(`SELECT count(*) FROM (SELECT kg FROM weights UNION ALL SELECT '1') WHERE kg = 9`, [1])
+  await expect('SELECT kg = 9, count(*) FROM weights GROUP BY kg = 9 ORDER BY 1', [false, 1], [true, 1])
   await expect('SELECT kg FROM weights JOIN (SELECT 1 AS qty) USING (qty)', ['9.4'])
 })

@@ -25,6 +25,8 @@ export interface ViewField {
 
 /** A conversion around an operand of the statement. */
 interface Conversion extends Span {
+  /** Equal conversions share a macro, so that an expression still matches its copy in GROUP BY. */
+  readonly key: string
   readonly type: string
   /** Returns SQL that converts a VARIANT. */
   readonly body: (variant: string) => string
@@ -71,11 +73,12 @@ export class SecondReadings {
   /** Defines the conversions, and returns the statement with them. */
   async converted(): Promise<string> {
     const nameOf = (at: number): string => identifier(`bayou conversion ${at}`)
-    const macros = this.#conversions.map(({ body }, at) => `CREATE OR REPLACE MACRO ${nameOf(at)}(x) AS ${body('(x::VARIANT)')}`)
+    const groups = [...Map.groupBy(this.#conversions, ({ key }) => key).values()]
+    const macros = groups.map(([first], at) => `CREATE OR REPLACE MACRO ${nameOf(at)}(x) AS ${first!.body('(x::VARIANT)')}`)
     if (macros.length > 0) await this.#statement.job.execute(macros.join(';\n'))
     return edited(
       this.#sql,
-      this.#conversions.map(({ start, end }, at) => ({ start, end, before: `${nameOf(at)}(`, after: ')' })),
+      groups.flatMap((same, at) => same.map(({ start, end }) => ({ start, end, before: `${nameOf(at)}(`, after: ')' }))),
     ).sql
   }
 
@@ -310,8 +313,9 @@ export class SecondReadings {
       ).values(),
     ]
       .flatMap(same => {
-        const conversion = same.length === 1 ? this.#conversionFor(same[0]!.use, one, has('member') ? 'DOUBLE' : type) : null
-        return conversion === null ? [] : { ...same[0]!.span, ...conversion }
+        const { use, span } = same[0]!
+        const conversion = same.length === 1 ? this.#conversionFor(use, one, has('member') ? 'DOUBLE' : type) : null
+        return conversion === null ? [] : { ...span, ...conversion, key: JSON.stringify([keyOf(one), use.kind, use.exactType]) }
       })
       .filter(({ start, end }) => !this.#conversions.some(other => other.start === start && other.end === end))
     if (open.length > 0 || complete === null) {
@@ -380,7 +384,7 @@ function keyOf({ view, field }: ViewField): string {
 }
 
 function isReadAsNumber({ view, field }: ViewField): boolean {
-  return /^(order|equality)$/.test(view.readings.get(field.id) ?? '')
+  return view.readings.get(field.id) === 'order'
 }
 
 function typeWanted(view: WholeView, field: Field): string {
@@ -390,8 +394,7 @@ function typeWanted(view: WholeView, field: Field): string {
 /** Returns a reading that serves all uses without a VARIANT, which takes several times as long. */
 function plainReadingFor({ uses, isShown }: Uses): Reading | undefined {
   const kinds = new Set(uses.map(({ kind, exactType }) => exactType ?? kind))
-  const serves = (reading: Reading): boolean => kinds.isSubsetOf(new Set([reading, ...(reading === 'equality' ? ['presence'] : [])]))
-  return isShown ? undefined : (['presence', 'order', 'equality', 'double'] as const).find(serves)
+  return isShown ? undefined : (['presence', 'order', 'double'] as const).find(reading => kinds.isSubsetOf(new Set([reading])))
 }
 
 /** Whether DuckDB gets a use right if the field is a VARIANT whose numbers have one type. */

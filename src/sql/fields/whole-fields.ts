@@ -21,13 +21,13 @@ import type { Field, Grouping } from './field-tree.ts'
  * What becomes of the values of a field that are not of its type. Without a reading, they convert exactly or raise an error.
  * - `filtered`: a word is NULL, since the statement drops its row
  * - `integers`: a text with a fraction raises an error too, since the statement would round it
- * - `order`, `equality`: the field is a DOUBLE that is only compared with numbers in that way, and a word matches none
+ * - `order`: the field is a DOUBLE that is only tested for being greater or less than numbers, and a word is neither
  * - `presence`: the field is a DOUBLE that only tells whether it has a value
  * - `double`: the field is a DOUBLE, and NULL where a value does not convert
  * - `any`: the field is a VARIANT with every value
  * - `objects`: the same, and a text with a JSON object is that object
  */
-export type Reading = 'filtered' | 'integers' | 'order' | 'equality' | 'presence' | 'double' | 'any' | 'objects'
+export type Reading = 'filtered' | 'integers' | 'order' | 'presence' | 'double' | 'any' | 'objects'
 
 /** The members of a struct that a statement reads, by their names. Null if it reads all of a value. */
 export type ReadMembers = ReadonlyMap<string, ReadMembers> | null
@@ -120,7 +120,7 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
     if (reading === 'presence') return '0'
     if (reading === 'double') return from === '' ? 'NULL' : `TRY_CAST(${value} AS DOUBLE)`
     const fail = source.misfit(field, value)
-    if (reading === 'order' || reading === 'equality')
+    if (reading === 'order')
       return toNumber(value, from, { type: 'DOUBLE', mayRound: true, takesCodes: true, word: wordFor(reading, 'DOUBLE') }, fail)
     // The plan does not tell a comparison with 1 from one with true.
     if (reading === 'filtered' && !isNumeric(from))
