@@ -18,11 +18,12 @@ const api = apiAt(urlOf(cluster.brokers[0]!))
 const send = (topic: string, values: readonly (string | null)[]) =>
   api.call('POST /topics/:topic/records', { topic, records: values.map(value => ({ key: randomUUID(), value })) })
 
+const quoted = ['3', '7', '2.5', '-1']
 /** Kinds of values, as JSON. */
 const kinds = {
   whole: fc.integer({ min: -3, max: 9 }).map(String),
   fraction: fc.constantFrom('2.5', '0.125', '7.0', '4e0'),
-  quoted: fc.constantFrom('"3"', '"7"', '"2.5"', '"-1"'),
+  quoted: fc.constantFrom(...quoted.map(text => `"${text}"`)),
   long: fc.constantFrom('9007199254740993', '0.12345678901234567890123', '123456789012345678901234'),
   word: fc.constantFrom('"n/a"', '"Köln"', '""'),
   figure: fc.constantFrom('"$4,000"', '"A-7"'),
@@ -143,12 +144,16 @@ function canonical(value: unknown): string {
   return Number.isNaN(numberOf(value)) ? String(value) : numberOf(value).toPrecision(12)
 }
 
-/** As in DuckDB's `read_json`, the texts `"4"` and `"4e0"` may be groups beside the number. Two groups of one number are wrong. */
+/**
+ * As in DuckDB's `read_json`, a column of text has `4` and `4e0` as two groups, and a number that messages have in quotes may be a group
+ * beside the plain one.
+ */
 function withJoinedTexts(counts: unknown[][]): unknown[][] {
-  const isNoText = ([value]: unknown[]) => typeof value !== 'string' && canonical(value) !== '{}'
-  return [...Map.groupBy(counts, ([value]) => canonical(value)).values()].flatMap(same =>
-    same.filter(isNoText).length > 1 ? same : [[same[0][0], sum(same.map(([, count]) => Number(count)))]],
-  )
+  return [...Map.groupBy(counts, ([value]) => canonical(value))].flatMap(([key, same]) => {
+    const others = same.filter(([value]) => typeof value !== 'string' && key !== '{}').length
+    const isOne = others === 0 || (others === 1 && quoted.some(text => canonical(text) === key))
+    return isOne ? [[same[0][0], sum(same.map(([, count]) => Number(count)))]] : same
+  })
 }
 
 const sorted = (rows: unknown[][]) => rows.map(row => row.map(canonical).join(' ')).sort()

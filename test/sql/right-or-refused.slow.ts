@@ -620,6 +620,16 @@ test('equal numbers are one group, also in a field that began with booleans', as
   await expect(`SELECT count(*) FROM switches WHERE state::VARCHAR IN ('beta', '1.10')`, [2])
 })
 
+test('equal values are one group, also if one spelling of the field has them in a column of text', async () => {
+  await create(
+    'spelled_ids',
+    ['"a"', '"b"', '"c"', '"d"', '"e"', 'true', '4'].map(value => `{"Order ID":${value}}`),
+  )
+  await expect('SELECT count(*) FROM spelled_ids', [7])
+  await send('spelled_ids', '{"Order_ID":4}', '{"Order_ID":0.5}', '{"Order_ID":true}')
+  await expect('SELECT count(*), count(DISTINCT Order_ID) FROM spelled_ids', [10, 8])
+})
+
 test('with the format json, a list has its items in the rows from before its column', async () => {
   await create('unfilled', ['{"id":1,"items":[]}', '{"id":2,"items":[{"n":null}]}'], { 'bayou.value.format': 'json' })
   await expect('SELECT count(*) FROM unfilled', [2])

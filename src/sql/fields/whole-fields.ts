@@ -116,6 +116,9 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
   const isSingle = parts.length === 1 && (reading === undefined || reading === 'filtered')
   const [types, common] = [scalarTypesOf(field), commonTypeOf(withoutShown(all, source))]
   if (isSingle && (common === '' || common === types[0])) return withMembers(parts[0]!, valueOf(parts[0]!), source)
+  const spellings = [...Map.groupBy(parts, ({ fields }) => fields.at(-1)).values()]
+  // If the first column of a spelling is text, it has the numbers and booleans of that spelling too.
+  const hasScalarsAsText = spellings.some(([first]) => types[parts.indexOf(first!)] === 'VARCHAR')
   const convert = (part: Column, value: string, from: string): string => {
     if (reading === 'presence') return '0'
     if (reading === 'double') return from === '' ? 'NULL' : `TRY_CAST(${value} AS DOUBLE)`
@@ -133,7 +136,9 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
     // A VARIANT would have a map as a list of its entries.
     const variant = /\bMAP\(/.test(typeText(part.field.type)) && from === '' ? `to_json(${value})::VARIANT` : `(${value})::VARIANT`
     if (reading === 'objects' && from === 'VARCHAR') return textToVariant(value, variant)
-    // VARIANTs of different types are never equal, so the numbers get one type, also among booleans or objects.
+    // VARIANTs of different types are never equal, so equal values get one type.
+    if (hasScalarsAsText && (from === 'BOOLEAN' || (isNumeric(from) && !isNumeric(common))))
+      return `regexp_replace(${value}::VARCHAR, '\\.0$', '')::VARIANT`
     const to = isNumeric(common) || from === 'DATE' ? common : isNumeric(from) ? numericAmong(types)! : ''
     if (to === '' || from === to) return variant
     return `coalesce((${toType(value, from, to, 'NULL')})::${to}::VARIANT, ${variant})`
@@ -149,7 +154,6 @@ function wholeValue(field: Field, all: Field, valueOf: (part: Column) => string,
       layers.length === 0 ? converted(item) : `CASE WHEN ${item} IS NOT NULL THEN ${converted(item)} END`
     return `WHEN ${valueOf(part)} IS NOT NULL THEN ${mapped(part, value, layers, inLayers)}`
   })
-  const spellings = [...Map.groupBy(parts, ({ fields }) => fields.at(-1)).values()]
   const count = spellings.map(some => `(${some.map(part => `${valueOf(part)} IS NOT NULL`).join(' OR ')})::INTEGER`).join(' + ')
   const value = `(CASE ${branches.join(' ')} END)::${typeText(type)}`
   return spellings.length === 1 ? value : source.ofOneSpelling(field, value, `${count} > 1`)
