@@ -93,6 +93,7 @@ export interface MaintainedShard extends RewrittenShard {
     | 'logKeptMs'
     | 'values'
     | 'backfillBytesMax'
+    | 'validation'
     | 'pollIntervalMs'
   >
   readonly encoding: TypedEncoding

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { typingOf } from '../../storage/delta/typing.ts'
 import { StorageEngine } from '../../storage/engine/engine.ts'
-import { runSchemaJobsInline } from '../auto/scene.ts'
+import type { TopicLogConfig } from '../../storage/partition/types.ts'
+import { auto, runSchemaJobsInline } from '../auto/scene.ts'
 import type { SimEnv } from '../simulation/sim-env.ts'
 import { objectsWith } from './search.ts'
 import { Site } from './site.ts'
@@ -11,13 +12,13 @@ import { send, simulated, tableAt } from './support.ts'
 runSchemaJobsInline()
 
 /** Flushes each value by itself, erases the first, and returns the table's metadata. */
-async function afterErasure(env: SimEnv, values: readonly string[], backfillBytesMax = Infinity) {
+async function afterErasure(env: SimEnv, values: readonly string[], config: Partial<TopicLogConfig> = {}) {
   const site = await new Site(env).start({
     start: deps => {
       const configOf: typeof deps.configOf = topic => ({
         ...deps.configOf(topic),
-        backfillBytesMax,
-        values: { format: 'auto', columnsMax: 200 },
+        values: auto,
+        ...config,
       })
       return StorageEngine.start({ ...deps, configOf }, { host: 'test' })
     },
@@ -51,7 +52,16 @@ for (const values of [
   })
 
 simulated('a table that is too large for a swap keeps the name, and is not left waiting for one', async env => {
-  const { metadata } = await afterErasure(env, ['{"points":{"redfox":5}}', '{"points":{"bluejay":7}}'], 1)
+  const { metadata } = await afterErasure(env, ['{"points":{"redfox":5}}', '{"points":{"bluejay":7}}'], { backfillBytesMax: 1 })
   const { swap, problem } = typingOf(metadata)!
   assert.deepEqual([metadata.schemaString.includes('redfox'), swap, problem], [true, undefined, undefined])
 })
+
+for (const [title, config] of Object.entries({
+  'are fixed': { values: { ...auto, hasFixedColumns: true } },
+  'decide which messages are valid': { validation: 'columns' as const },
+}))
+  simulated(`columns that ${title} stay, since no message could add them again`, async env => {
+    const { metadata } = await afterErasure(env, ['{"address":{"city":"a","floor":2}}', '{"address":{"city":"b"}}'], config)
+    assert.deepEqual([metadata.schemaString.includes('floor'), typingOf(metadata)!.epoch], [true, 0])
+  })

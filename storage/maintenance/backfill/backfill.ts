@@ -219,8 +219,10 @@ export class Backfill {
     const winners = this.#winningTypesIn(seen, before)
     const wanted = await this.#plans.plan(columns, marksIn(seen).union(new Set(this.#wishes)), before?.expected ?? {}, winners)
     if (wanted === null) return 'later'
-    this.#unwanted = this.#unwanted.filter(path => typeAt(columns, path) !== undefined)
-    const plan = withDropped(this.#isFixed ? withoutChanges(wanted, columns) : wanted, this.#unwanted)
+    // With either config, no message could add a dropped column again.
+    const mayDrop = !this.#isFixed && config.validation !== 'columns'
+    this.#unwanted = this.#unwanted.filter(path => mayDrop && typeAt(columns, path) !== undefined)
+    const plan = this.#isFixed ? withoutChanges(wanted, columns) : withDropped(wanted, this.#unwanted)
     const isOutdated = (): boolean => !isSameTyping(before, this.#typing) || this.#shard.config.values !== config.values
     await this.#yieldIfLarge()
     if (isOutdated()) return 'more'
