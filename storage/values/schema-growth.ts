@@ -14,6 +14,7 @@ import { CandidateTypes } from './auto/candidate-types.ts'
 import { growingMaps, hasIdKeys, isKey, largestStructs } from './crowded-objects.ts'
 import { FieldNode, nodesBelow, shapeName, sizeOf } from './field-node.ts'
 import type { Shape } from './field-node.ts'
+import { isMoney } from './json-forms/quoted-values.ts'
 import type { LeafType } from './leaf-column.ts'
 import { MissedFields } from './missed-fields.ts'
 import type { MissReason } from './missed-fields.ts'
@@ -175,6 +176,11 @@ export class ValueSchema {
     return this.#withinLimit(parent, field, name, type)
   }
 
+  /** Whether the query of a derived topic has chosen the type of the field with this dotted name. */
+  hasSqlType(name: string): boolean {
+    return this.#sqlTypes.some(([path]) => path.join('.') === name)
+  }
+
   /** Returns the leaf of another field whose name differs only in case, if `field` has no column of its own. */
   namesake(parent: FieldNode, field: string): FieldNode | null {
     if (!this.hasNewRules || parent.byField.has(field)) return null
@@ -325,7 +331,7 @@ export class ValueSchema {
   /** With `widens`: the type that a column gets for a value of JSON which it cannot hold. Null if the column stays as it is. */
   widerType(node: FieldNode, value: LeafType): LeafType | null {
     const isFixed = node.leaf < 0 || node.isDeclared || (node.isStated && /^(date|time)/.test(node.type))
-    return isFixed ? null : inferredType(node.type as LeafType, value)
+    return isFixed ? null : inferredType(node.type as LeafType, value, isMoney(node))
   }
 
   /**

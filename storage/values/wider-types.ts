@@ -1,6 +1,5 @@
 /** Which types of columns can take the values of which others. With the format `auto`, a field keeps one column while its type widens. */
 import { digitsOf, isDecimal, precisionMax } from './decimal-type.ts'
-import { isMoney } from './json-forms/quoted-values.ts'
 import type { LeafType } from './leaf-column.ts'
 
 /** The type for a column that has both fractions and integers that a DOUBLE would round. */
@@ -21,9 +20,9 @@ export function joinedType(a: LeafType, b: LeafType): LeafType | null {
  * Returns the wider type for a JSON column that cannot hold a value of the type `value`. Null if the two are of different kinds: one string
  * among numbers or times must not turn the column of a whole table into text.
  */
-export function inferredType(column: LeafType, value: LeafType): LeafType | null {
+export function inferredType(column: LeafType, value: LeafType, isMoney: boolean): LeafType | null {
   if (column === 'double') return value === 'long' || isDecimal(value) ? wideFraction : null
-  if (isMoney({ type: column, isDeclared: false })) return value === 'long' || value === 'double' || isDecimal(value) ? wideFraction : null
+  if (isMoney) return value === 'long' || value === 'double' || isDecimal(value) ? wideFraction : null
   if (column === 'decimal(38,0)') return value === 'double' || value === wideFraction ? wideFraction : null
   const joined = joinedType(column, value)
   return joined === column ? null : joined

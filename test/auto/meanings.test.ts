@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { columnFlawsOf } from '../../storage/delta/column-flaws.ts'
+import { parseSchema, withColumns } from '../../storage/delta/schema.ts'
 import { typingOf } from '../../storage/delta/typing.ts'
+import { foreign } from '../storage/delta/support.ts'
 import { assertComeBack, fuzzOf } from '../storage/values/json/support.ts'
 import { fc } from '../support/fast-check.ts'
 import { Scene, auto } from './scene.ts'
@@ -39,9 +41,9 @@ howeverFlushed('a rare amount with other places changes no type', [xs(...many(20
 test('amounts are stored once, and all similar strings come back', async () => {
   const amounts = xs('0.00', '-0.01', '9999999999999999.99', '-9007199254740993.01', '10.50')
   const { valuesAsBytes, added } = await assertComeBack(amounts)
-  assert.deepEqual([valuesAsBytes, added], [0, [{ name: 'x', type: 'decimal(18,2)' }]])
+  assert.deepEqual([valuesAsBytes, added], [0, [{ name: 'x', type: 'decimal(18,2)', sqlType: 'amount' }]])
   const text = fc.string({ unit: fc.constantFrom('0', '1', '.', '-', '.00', '.25', '99999999', 'e'), maxLength: 5 })
-  const table = [{ name: 'x', type: 'decimal(18,2)' }]
+  const table = [{ name: 'x', type: 'decimal(18,2)', sqlType: 'amount' }]
   await assertComeBack(xs('1.00', '-0.00', ...(await fc.sample(text, fuzzOf(2000)))), { table, checksAll: true })
 })
 
@@ -113,4 +115,24 @@ test('while the cluster may roll back, none of these rules applies', () =>
   Scene.run({ values: { ...auto, mayRollBack: true } }, async scene => {
     await scene.flush('{"x":1,"price":"1.50"}', '{"x":2}', '{"x":"01067"}', '{"X":3}')
     assert.deepEqual(scene.types, { x: 'long', price: 'string', x_string: 'string', X_2: 'long' })
+  }))
+
+for (const type of ['decimal(18,2)', 'decimal(12,2)'])
+  test(`a column that another program has added as ${type} takes amounts with any places, and codes do not make it text`, () =>
+    Scene.run({ values: auto }, async scene => {
+      await scene.topic.ensureTable()
+      const { metadata, version } = scene.snapshot
+      const columns = [...parseSchema(metadata.schemaString)!, { name: 'x', type, nullable: true, metadata: {} }]
+      await foreign(scene.store, version + 1, { metadata: withColumns(metadata, columns) }, 'ADD COLUMNS')
+      await scene.topic.table.poll()
+      await scene.flush(...xs('2.50'))
+      await scene.flush(...xs('5.5', '5.50', '7', 3, 4, 5, 6, 'A1'))
+      await scene.env.clock.sleep(120_000)
+      await hasColumn(type, [2.5, 5.5, 5.5, 7, 3, 4, 5, 6, null])(scene)
+    }))
+
+test('a derived topic has these rules too, but a text of its query stays text', () =>
+  Scene.run({ values: { ...auto, sqlTypes: [[['a', 'version'], 'plain']] } }, async scene => {
+    await scene.flush('{"price":"99.95","userId":1,"a":[{"version":"10.15"}]}', '{"userid":2}')
+    assert.deepEqual(scene.types, { price: 'decimal(18,2)', userId: 'long', 'a.(list).element.version': 'string' })
   }))

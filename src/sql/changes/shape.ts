@@ -6,7 +6,7 @@ import type { Metadata } from '../../../storage/delta/actions.ts'
 import type { DeltaField, DeltaType } from '../../../storage/parquet/foreign/json-text.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { shapeName } from '../../../storage/values/field-node.ts'
-import { isMoney } from '../../../storage/values/json-forms/quoted-values.ts'
+import { isMoneyType } from '../../../storage/values/json-forms/quoted-values.ts'
 import type { LeafType } from '../../../storage/values/leaf-column.ts'
 import { schemaColumn } from '../../../storage/values/value-fields.ts'
 import { widestOf } from '../../../storage/values/wider-types.ts'
@@ -192,7 +192,7 @@ function isWidening(from: DeltaType, to: DeltaType): boolean {
     const [before, after] = [leafTypeOf(from.name), leafTypeOf(to.name)]
     if (before === after) return true
     if (after !== 'string') return widestOf(before, after) === after
-    return exactAsText.has(before) || isMoney({ type: before, isDeclared: false })
+    return exactAsText.has(before) || isMoneyType(before)
   }
   if (from.kind === 'array' && to.kind === 'array') return isWidening(from.element, to.element)
   if (from.kind === 'map' && to.kind === 'map') return isWidening(from.key, to.key) && isWidening(from.value, to.value)

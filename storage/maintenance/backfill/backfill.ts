@@ -39,6 +39,7 @@ import { Serial } from '../../tasks/serial.ts'
 import { STEP_ITEMS } from '../../tasks/time-slices.ts'
 import type { ColumnPlan } from '../../values/auto/column-plan.ts'
 import { expectedGaps, fixedMark, formatHash, isGap, notFixed, shortHash } from '../../values/auto/marks.ts'
+import { codeShape } from '../../values/auto/candidate-types.ts'
 import type { CandidateType } from '../../values/auto/candidate-types.ts'
 import { pathName, typeAt, withoutColumns } from '../../values/value-fields.ts'
 import type { ColumnPath, ValueField } from '../../values/value-fields.ts'
@@ -300,7 +301,11 @@ export class Backfill {
     if (typing?.swap !== undefined) return typing.swap.heirs ?? []
     // Candidate types already have their own columns. A swap that exceeds the budget cannot begin, and would only hold up other work.
     if (sumOf(files) > this.#budget) return []
-    return winningTypesIn(files, valueFieldsOf(this.#snapshot.metadata), typing ?? newHistory)
+    const { metadata } = this.#snapshot
+    // A few codes must not change a type that another program has chosen.
+    const declared = new Set(declaredFieldsOf(metadata).map(({ name }) => name))
+    const winners = winningTypesIn(files, valueFieldsOf(metadata), typing ?? newHistory)
+    return winners.filter(({ path, shape }) => shape !== codeShape || !declared.has(path[0]!))
   }
 
   /** Returns the value that the table property `Typing` should have. */

@@ -3,12 +3,19 @@ import { digitsOf, isDecimal } from '../decimal-type.ts'
 import type { FieldNode } from '../field-node.ts'
 import type { LeafType } from '../leaf-column.ts'
 
-/** The values of JSON give this precision to no other column. */
 const moneyPrecision = 18
 
-/** Whether a column without a hint has amounts in quotes. All have its number of places, so that equal amounts were equal strings. */
-export function isMoney({ type, isDeclared }: Pick<FieldNode, 'type' | 'isDeclared'>): boolean {
-  return !isDeclared && isDecimal(type) && digitsOf(type).precision === moneyPrecision
+/** The values of JSON give such a type to no other column, but a hint or another program may. */
+export function isMoneyType(type: FieldNode['type']): boolean {
+  return isDecimal(type) && digitsOf(type).precision === moneyPrecision
+}
+
+/**
+ * Whether a leaf has amounts in quotes. All have its number of places, so that equal amounts were equal strings. Its SQL type is `amount`,
+ * or `plain` if the column had another one before the table was rebuilt.
+ */
+export function isMoney({ type, column }: FieldNode): boolean {
+  return isMoneyType(type) && column.sqlType !== undefined
 }
 
 /** Returns the type for a string such as `99.95`, or null. */

@@ -22,7 +22,7 @@ import { IdKeys } from './id-keys.ts'
 import { hasOnlyIds, hasScalar, treeOf } from './json-tree.ts'
 import type { JsonValue } from './json-tree.ts'
 import { clockReader, isNumeric, newScan, readMoney, scalarReader, scalarType, scanTime, shortText } from './scalar-readers.ts'
-import { isCode, isMoney, moneyType, QuotedFractions } from './quoted-values.ts'
+import { isCode, isMoney, isMoneyType, moneyType, QuotedFractions } from './quoted-values.ts'
 import { Slot, newMember } from './slot.ts'
 import type { Member } from './slot.ts'
 import { holds, strayShape } from './strays.ts'
@@ -365,7 +365,7 @@ export class Slots {
     if (value.kind === kind.array) return { element: this.#shapeOf(first!, name, depth + 2) }
     if (hint !== undefined && hint.type !== 'map') return hint.type
     if (first === undefined) {
-      const mayBeMoney = this.#findsMoney && value.kind === kind.string
+      const mayBeMoney = this.#findsMoney && value.kind === kind.string && !this.#schema.hasSqlType(name)
       const money = mayBeMoney ? moneyType(shortText(this.#bytes, value.start, value.end, this.#scan)) : null
       return money ?? scalarType(this.#bytes, value.start, value.end, this.#scan)
     }
@@ -399,6 +399,7 @@ export class Slots {
     const slot = new Slot(node, name, hint)
     slot.column = this.#leafOf(node)
     const onTime = hint?.isDeclared === true ? undefined : (found: TimeKind): void => this.#noteZone(slot, found)
+    if (node.isNew && hint === undefined && isMoneyType(node.type)) this.#schema.noteSqlType(node, 'amount')
     slot.read = this.#hasNewRules && hint === undefined && isMoney(node) ? readMoney : scalarReader(slot.column.type, hint, onTime)
     if (node.isNew && (hint?.isLocal === true || hint?.scalars === 'time'))
       this.#schema.noteSqlType(node, hint.isLocal ? 'TIMESTAMP' : 'TIME')
