@@ -1,6 +1,7 @@
 /** Which fields and keys of its source the rows of a derived topic have, and under which names. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { planOf } from '../../src/sql/derive/plan.ts'
 import { jobInProcess } from '../sql/in-process.ts'
 import { compiled, message } from './in-process.ts'
 
@@ -25,6 +26,34 @@ test('fields and keys of derived topics', async t => {
       assert.doesNotMatch(values.join(), /SECRET/, sql)
       assert.ok(values.length >= 4 && values.length + failed.length === records.length, sql)
     }
+  })
+
+  await t.test('a scalar field has the values of its name in another case, as its column in the source has', async () => {
+    const known = [{ userId: 1, name: 'a', u: { id: 1 }, items: [{ sku: 'x' }], e: 'trade', E: 1 }]
+    const later = [
+      { userid: 2, NAME: 'b', u: { ID: 2 }, items: [{ SKU: 'y' }], E: 2 },
+      { USERID: 9, userId: 3, userid: 9, Name: { other: 1 }, u: { id: 3, Id: 9 }, items: [{ sku: 'z' }], e: 'quote' },
+    ]
+    for (const [sql, ...expected] of [
+      ['SELECT userId, name, u.id FROM t', '{"userId":2,"name":"b","id":2}', '{"userId":3,"name":null,"id":3}'],
+      ['SELECT userId + u.id AS n FROM t WHERE userId > 1', '{"n":4}', '{"n":6}'],
+      ['SELECT upper(name) AS n FROM t', '{"n":"B"}', '{"n":null}'],
+      ['SELECT item.sku FROM t, unnest(items) AS l(item)', '{"sku":"y"}', '{"sku":"z"}'],
+      ['SELECT * EXCLUDE (name, u, items, e) FROM t', '{"userId":2}', '{"userId":3}'],
+      ['SELECT coalesce(u, NULL) AS u FROM t WHERE userId = 2', '{"u":{"id":2}}'],
+      ["SELECT e, e = 'quote' AS q, userId + 1 AS n FROM t", '{"e":null,"q":null,"n":3}', '{"e":"quote","q":true,"n":4}'],
+    ]) {
+      const { values, failed } = await (await compiled(job, sql!, { t: known })).run(later)
+      assert.deepEqual([values, failed], [expected, []], sql)
+    }
+    // A stored query of 0.11.0 keeps its meaning.
+    const older: typeof planOf = derivation => {
+      const plan = planOf(derivation)
+      return { ...plan, sources: plan.sources.map(source => ({ ...source, anyCase: undefined })) }
+    }
+    const stored = await compiled(job, 'SELECT userId, userId + 1 AS n FROM t', { t: known }, older)
+    assert.equal((await stored.run(later)).values[0], '{"userId":null,"n":null}')
+    assert.equal((await stored.upgrade()).sources[0].anyCase, undefined)
   })
 
   await t.test('the key of the source stays that through aliases and subqueries', async () => {

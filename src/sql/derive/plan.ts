@@ -86,6 +86,11 @@ export interface SourceShape {
   readonly texts?: readonly (FieldText | null)[]
   /** The parts of the record, such as `timestamp`, that the query reads without a qualifier. A message with such a field fails its record. */
   readonly bare?: readonly string[] | undefined
+  /**
+   * The dotted paths of the scalar fields that also take the values of their names in another letter case, as the columns of the source do.
+   * Absent in plans of releases before 0.12.0.
+   */
+  readonly anyCase?: readonly string[] | undefined
   /** The fixed columns, which every topic has, that the query names. */
   readonly own: readonly string[]
   /** The typed columns with times that the query passes on unchanged. The statement reads them from `exactName`. */

@@ -71,13 +71,14 @@ export async function upgraded(job: Job, derivation: Derivation, known: readonly
     // Records go on without nanoseconds and the later members of objects, unless the query was set under the rules that fail them.
     const converted = plan.rules === undefined ? shapes.flatMap(({ wholes = [] }) => wholes.map(({ path }) => path.join('.'))) : []
     // The members that a star keeps were learned from records, and stay as they are.
-    const pinned = stored.map(({ configs, schemaIds, surveyed, stars, copies, wholes, bare }, at) => ({
+    const pinned = stored.map(({ configs, schemaIds, surveyed, stars, copies, wholes, bare, anyCase }, at) => ({
       ...shapes[at]!,
       configs,
       schemaIds,
       surveyed,
       wholes,
       bare,
+      anyCase,
       ...(stars && { stars }),
       ...(copies && { copies }),
     }))

@@ -39,6 +39,19 @@ export function unspelledIn(fields: readonly ValueField[], parent = ''): Set<str
   )
 }
 
+/** Returns the dotted paths of the scalar fields, without those whose object has a column for the same name in another letter case. */
+export function singleScalarsIn(fields: readonly ValueField[], parent = ''): string[] {
+  const nameOf = (field: ValueField): string => writtenName(field, parent === '')
+  const mains = fields.filter(field => !isFurther(field))
+  const byName = Map.groupBy(mains, field => nameOf(field).toLowerCase())
+  return mains.flatMap(field => {
+    let { type } = field
+    if (typeof type === 'string') return byName.get(nameOf(field).toLowerCase())!.length === 1 ? parent + nameOf(field) : []
+    while (typeof type === 'object' && groupKind(type) === 'list') type = itemOf(type).type
+    return typeof type === 'object' && groupKind(type) === 'struct' ? singleScalarsIn(type, `${parent}${nameOf(field)}.`) : []
+  })
+}
+
 export function textColumnsIn(fields: readonly ValueField[], parent: readonly string[] = []): TextColumn[] {
   return fields.flatMap(field => {
     const path = [...parent, writtenName(field, parent.length === 0)]

@@ -29,7 +29,7 @@ import { impliedParts } from './record-names.ts'
 import { columnsOf, over } from '../relations.ts'
 import { Rewriter, fillsAfter, selectsTombstones } from './rewrite.ts'
 import { withSourceTypes } from './source-types.ts'
-import { isFurther } from '../typed-fields.ts'
+import { isFurther, singleScalarsIn } from '../typed-fields.ts'
 import { aliasOf, aliasesIn, nameOf, namesIn, nodesOf, parsed, refusal, selectOf, selectsOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import { UsedMembers } from './used-members.ts'
@@ -198,7 +198,7 @@ async function statementOf(connection: DuckDBConnection, bound: Bound, copiesPar
 
 /** Returns the fields, copies and filters of each source. */
 async function shapesOf(bound: Bound, members: UsedMembers): Promise<SourceShape[]> {
-  const { rewriter, tree, typed, copies, sqlOf, binds } = bound
+  const { rewriter, given, tree, typed, copies, sqlOf, binds } = bound
   const shapes: SourceShape[] = []
   for (const [at, { named, ...shape }] of typed.entries()) {
     const [fields, filters]: [SourceShape['fields'], NonNullable<SourceShape['filters']>[number][]] = [members.narrowed(typed[at]!), []]
@@ -208,9 +208,11 @@ async function shapesOf(bound: Bound, members: UsedMembers): Promise<SourceShape
     }
     const wholes = members.wholes.map(path => ({ path, members: rewriter.uses[at]!.shownMembersAt(path) }))
     const isAll = JSON.stringify(named) === JSON.stringify(fields, (name, value: unknown) => (name === 'isPartial' ? undefined : value))
+    const used = new Set([...singleScalarsIn(named!), ...(shape.texts ?? []).map(text => text?.path.join('.'))])
     shapes.push({
       ...shape,
       fields,
+      anyCase: singleScalarsIn(given[at]!.fields).filter(path => used.has(path)),
       ...(!isAll && { named: named! }),
       ...(copies[at]!.length > 0 && { copies: copies[at]! }),
       ...(wholes.length > 0 && { wholes }),

@@ -12,6 +12,7 @@ import type { SchemaMembers } from '../../../derive/schema-members.ts'
 import { FieldLocator, NoteTaker, append } from './field-locator.ts'
 import { ListElements } from './list-elements.ts'
 import { Field } from './member-finder.ts'
+import type { Spellings } from './member-finder.ts'
 import { unspelledIn } from '../typed-fields.ts'
 import type { StringColumn } from '../../string-column.ts'
 
@@ -44,10 +45,10 @@ export class FieldCopier {
 
   /** `known` has the members of the schemas that the source had when the query was set. */
   constructor({ members, computed = [] }: Compiled, source: SourceShape, known: SchemaMembers) {
-    const { fields, named = fields, copies = [], stars = [] } = source
-    const unspelled = unspelledIn(named)
-    const readerAt = (path: readonly string[]): FieldLocator => new FieldLocator(new Field(path.join('.'), unspelled), this.noteTaker)
-    this.#message = new FieldLocator(new Field('', unspelled), this.noteTaker)
+    const { fields, named = fields, copies = [], stars = [], anyCase } = source
+    const spellings = { unspelled: unspelledIn(named), anyCase: new Set(anyCase) }
+    const readerAt = (path: readonly string[]): FieldLocator => new FieldLocator(new Field(path.join('.'), spellings), this.noteTaker)
+    this.#message = new FieldLocator(new Field('', spellings), this.noteTaker)
     this.#lists = new ListElements(this.#message, readerAt)
     const readerOf = ({ path, listDepth, lists = [] }: FieldPath): FieldLocator =>
       listDepth === undefined || lists.length > 0
@@ -64,7 +65,7 @@ export class FieldCopier {
         head: new KnownText(Buffer.from(name === null ? '' : `${member === 0 ? '{' : ','}${JSON.stringify(name)}:`)),
         reader: copy === undefined ? this.#message : readerOf(copy),
         field: copy === undefined ? null : fieldOf(copy),
-        kept: copy?.members === undefined ? null : keptOf(copy, unspelled, known),
+        kept: copy?.members === undefined ? null : keptOf(copy, spellings, known),
         computed: computed.indexOf(member),
       }
     })
@@ -110,8 +111,8 @@ export class FieldCopier {
   }
 }
 
-function keptOf({ path, members = [], whole = [], empty = [] }: Copy, unspelled: ReadonlySet<string>, known: SchemaMembers): Field {
-  const kept = new Field(path.join('.'), unspelled).withMembers(members)
+function keptOf({ path, members = [], whole = [], empty = [] }: Copy, spellings: Spellings, known: SchemaMembers): Field {
+  const kept = new Field(path.join('.'), spellings).withMembers(members)
   for (const below of whole) kept.at(below).keeps = 'all'
   for (const below of empty) kept.at(below).keeps = 'empty'
   const inSchemas = path.reduce<SchemaMembers | undefined>((outer, name) => outer?.get(name) ?? outer?.get(null), known)

@@ -16,7 +16,7 @@ import {
 } from '../../../../../storage/values/json/json-syntax.ts'
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
-import type { UsedField } from '../../../derive/plan.ts'
+import type { SourceShape, UsedField } from '../../../derive/plan.ts'
 import { append, isEmpty } from './field-locator.ts'
 import { withLastValues } from '../../last-values.ts'
 import { Field, MemberFinder } from './member-finder.ts'
@@ -41,8 +41,8 @@ export class FieldPicker {
   readonly #copier = new RangeCopier()
   #objects = 0
 
-  constructor(fields: readonly UsedField[]) {
-    this.#root = structFormOf(fields, new Field('', unspelledIn(fields)), false)
+  constructor({ fields, anyCase }: Pick<SourceShape, 'fields' | 'anyCase'>) {
+    this.#root = structFormOf(fields, new Field('', { unspelled: unspelledIn(fields), anyCase: new Set(anyCase) }), false)
     this.#needsPadding = ['schema', 'payload'].every(name => this.#root.field.members.has(name))
   }
 

@@ -4,6 +4,8 @@ import {
   braceClose,
   colon,
   comma,
+  kind,
+  kinds,
   nestingMax,
   parsedString,
   quote,
@@ -18,6 +20,14 @@ import type { Members } from '../../../derive/plan.ts'
 import { columnOf } from '../typed-fields.ts'
 import { plainSlack, skipPlain } from './plain-text.ts'
 
+/** The dotted paths of the fields that other names fill too. */
+export interface Spellings {
+  /** See `unspelledIn`. */
+  readonly unspelled?: ReadonlySet<string>
+  /** See `SourceShape.anyCase`. */
+  readonly anyCase?: ReadonlySet<string>
+}
+
 /** A field of the messages. */
 export class Field {
   /** With its quotes. */
@@ -26,6 +36,9 @@ export class Field {
   members = new Map<string | null, Field>()
   /** The members whose spelling is not known, by the names of their columns in lower case. */
   readonly unspelled = new Map<string, Field>()
+  /** The members that take scalars under their name in any letter case, by that name in lower case, and the lengths of their `name`s. */
+  readonly anyCase = new Map<string, Field>()
+  readonly anyCaseLengths = new Set<number>()
   /** Its members by their place in the last object. Most objects have the same order, so their names need no decoding. */
   readonly usual: (Field | undefined)[] = []
   /** By place in the same way, names that turned out not to be members. */
@@ -41,20 +54,23 @@ export class Field {
   isExact = true
   start = 0
   end = 0
-  readonly #unspelledPaths: ReadonlySet<string>
+  readonly #spellings: Spellings
 
-  /** `unspelledPaths` has the dotted paths of the fields whose spelling is not known. */
-  constructor(path: string, unspelledPaths: ReadonlySet<string> = new Set(), name = path) {
+  constructor(path: string, spellings: Spellings = {}, name = path) {
     this.name = new KnownText(Buffer.from(JSON.stringify(name)))
     this.path = path
-    this.#unspelledPaths = unspelledPaths
+    this.#spellings = spellings
   }
 
   member(name: string | null): Field {
     if (this.members.has(name)) return this.members.get(name)!
-    const member = new Field((this.path === '' ? '' : `${this.path}.`) + (name ?? '*'), this.#unspelledPaths, name ?? '*')
+    const member = new Field((this.path === '' ? '' : `${this.path}.`) + (name ?? '*'), this.#spellings, name ?? '*')
     this.members.set(name, member)
-    if (this.#unspelledPaths.has(member.path)) this.unspelled.set(columnOf(name!, this.path === ''), member)
+    if (this.#spellings.unspelled?.has(member.path)) this.unspelled.set(columnOf(name!, this.path === ''), member)
+    else if (name !== null && this.#spellings.anyCase?.has(member.path)) {
+      this.anyCase.set(name.toLowerCase(), member)
+      this.anyCaseLengths.add(member.name.length)
+    }
     return member
   }
 
@@ -146,9 +162,20 @@ export class MemberFinder {
     const found = this.#find(parent, start, nameEnd)
     if (found !== undefined) return (parent.usual[place] = found)
     const other = parent.unspelled.size === 0 ? undefined : parent.unspelled.get(columnOf(this.nameAt(start, nameEnd), parent.path === ''))
-    if (other === undefined && place < OTHERS_MAX) parent.others[place] ??= new KnownText(this.bytes.subarray(start, nameEnd))
+    const namesake = other ?? this.#inOtherCase(parent, start, nameEnd)
+    if (namesake === undefined && place < OTHERS_MAX) parent.others[place] ??= new KnownText(this.bytes.subarray(start, nameEnd))
     this.isExact = false
-    return other
+    return other ?? (namesake !== undefined && this.#hasScalar(nameEnd, end) ? namesake : undefined)
+  }
+
+  #inOtherCase({ anyCase, anyCaseLengths }: Field, start: number, end: number): Field | undefined {
+    const mayMatch = anyCaseLengths.has(end - start) || (anyCase.size > 0 && hasEscape(this.bytes, start, end))
+    return mayMatch ? anyCase.get(this.nameAt(start, end).toLowerCase()) : undefined
+  }
+
+  #hasScalar(nameEnd: number, end: number): boolean {
+    const found = kinds[this.bytes[skipSpace(this.bytes, skipSpace(this.bytes, nameEnd, end) + 1, end)]!]
+    return found !== kind.object && found !== kind.array
   }
 
   nameAt(start: number, end: number): string {

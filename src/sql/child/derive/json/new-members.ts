@@ -17,11 +17,14 @@ export class NewMembers {
   readonly #objects: readonly (readonly [field: Field, known: Field])[]
   readonly #out = new PrintedBytes(1024)
 
-  constructor({ wholes = [], bare = [] }: SourceShape) {
-    const root = new Field('', new Set(bare))
+  constructor({ wholes = [], bare = [], anyCase }: SourceShape) {
+    const [root, spellings] = [new Field('', { unspelled: new Set(bare) }), { anyCase: new Set(anyCase) }]
     this.#locator = new FieldLocator(root, this.#notes)
     this.#namesakes = bare.map(name => root.member(name))
-    this.#objects = wholes.map(({ path, members }) => [root.at(path), withOpenLeaves(new Field('').withMembers(members))])
+    this.#objects = wholes.map(({ path, members }) => [
+      root.at(path),
+      withOpenLeaves(new Field(path.join('.'), spellings).withMembers(members)),
+    ])
   }
 
   /** Returns false if the document is no JSON object. */

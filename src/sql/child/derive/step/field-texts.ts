@@ -6,7 +6,7 @@ import { RangeCopier } from '../../../../../protocol/records/copy.ts'
 import { isText, wellFormed } from '../../../../../storage/values/json/json-syntax.ts'
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { elementName, elementSeparator, separator, textsName } from '../../../derive/plan.ts'
-import type { FieldText } from '../../../derive/plan.ts'
+import type { SourceShape } from '../../../derive/plan.ts'
 import { literal } from '../../../sql-text.ts'
 import { FieldLocator, NoteTaker, append } from '../json/field-locator.ts'
 import type { Documents, DocumentFailure } from './documents.ts'
@@ -26,8 +26,9 @@ export class FieldTexts {
   readonly #bounds: Int32Array
 
   /** `isParsed`: whether the statement has JSON functions. */
-  constructor(texts: readonly (FieldText | null)[], records: StepRecords, documents: Documents, isParsed: boolean) {
-    const [out, reader, copier] = [this.#out, new FieldLocator(new Field(''), new NoteTaker()), new RangeCopier()]
+  constructor({ texts = [], anyCase }: SourceShape, records: StepRecords, documents: Documents, isParsed: boolean) {
+    const root = new Field('', { anyCase: new Set(anyCase) })
+    const [out, reader, copier] = [this.#out, new FieldLocator(root, new NoteTaker()), new RangeCopier()]
     const fields = texts.map(text => text && reader.root.at(text.path))
     const bounds: number[] = []
     const add = (start: number, end: number): void => {

@@ -7,7 +7,7 @@ import { hintFor } from '../../../../../storage/values/json-forms/hints.ts'
 import { valueLimits } from '../../../../../storage/values/layout/wire-input.ts'
 import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import type { DerivationStep, Failure } from '../../../derive/calls.ts'
-import type { FieldPath } from '../../../derive/plan.ts'
+import type { FieldPath, SourceShape } from '../../../derive/plan.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { literal } from '../../../sql-text.ts'
 import { parsesJson } from './documents.ts'
@@ -22,7 +22,7 @@ import type { Readings } from '../readings.ts'
 import { columnsOf, over, relationOf } from '../relations.ts'
 import { RowsByRecord } from './rows.ts'
 import { runRows } from './run-rows.ts'
-import { unspelledIn } from '../typed-fields.ts'
+import { singleScalarsIn, unspelledIn } from '../typed-fields.ts'
 import type { StepRecords } from './step-records.ts'
 import { nextFile, typeRecords } from './typed-records.ts'
 import type { TypedRecords } from './typed-records.ts'
@@ -98,7 +98,7 @@ export class Variants {
     }
     const isParsed = parsesJson(plan)
     if (shape.texts !== undefined) {
-      this.#texts = new FieldTexts(shape.texts, records, this.#documents, isParsed)
+      this.#texts = new FieldTexts(shape, records, this.#documents, isParsed)
       if (this.#documents.wanted.length > 0) return this.#documents.wanted
       for (const [row, failure] of this.#texts.failed)
         if (typeof failure === 'string') outcome.faults.set(row, unreadFault(failure, explains))
@@ -106,7 +106,7 @@ export class Variants {
     const all = Array.from({ length: records.count }, (_, row) => row)
     const rows = outcome.faults.size === 0 ? all : all.filter(row => !outcome.faults.has(row))
     const wholeBytes = Math.min(WHOLE_BYTES_MAX, WHOLE_BYTES_PER_COLUMN * columnsOf(shape.fields).length)
-    this.#waiting.push({ changes: [], rows, wholeBytesMax: isParsed || unspelledIn(shape.fields).size > 0 ? 0 : wholeBytes })
+    this.#waiting.push({ changes: [], rows, wholeBytesMax: isParsed || needsPicker(shape) ? 0 : wholeBytes })
     const untilMs = performance.now() + (explains ? TRIAL_MS : SEARCH_MS)
     for (const [at, variant] of this.#waiting.entries()) {
       const first = variant.rows[0] ?? Infinity
@@ -221,4 +221,10 @@ const unreadTexts: Readonly<Record<string, string>> = {
   'bad-schema': 'Its schema cannot be used.',
   limit: `It is nested more than ${valueLimits.depth} levels deep, or has too many items.`,
   size: 'Its JSON, in which absent fields are null, is too large. The limit is a sixteenth of sql.memory.bytes, from 16 to 64 MiB.',
+}
+
+/** Whether the encoder would take other names for those of the fields than the query does. */
+function needsPicker({ fields, anyCase }: SourceShape): boolean {
+  const shared = new Set(anyCase)
+  return unspelledIn(fields).size > 0 || (anyCase !== undefined && singleScalarsIn(fields).some(path => !shared.has(path)))
 }
