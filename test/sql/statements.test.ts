@@ -115,6 +115,10 @@ test('a parameter is a value, whatever its text', async () => {
     }
   })
   await fc.assert(property, { numRuns: 30 })
+  for (const space of '\u00a0\u1680\u2003\u200b\u2028\u202f\u205f\u2060\u3000\ufeff') {
+    const reader = await connection.runAndReadAll(await withParameters(connection, "SELECT /* it's */ ?", [`a${space}b`]))
+    assert.equal(reader.value(0, 0), `a${space}b`)
+  }
   await assert.rejects(withParameters(connection, 'SELECT ?', JSON.parse('[[9007199254740993]]') as number[][]), /beyond 2\^53/)
   await assert.rejects(withParameters(connection, 'SELECT ?, ?', [1]), /\$2 has no value/)
   await assert.rejects(withParameters(connection, 'SELECT $a', { a: 1, b: 2 }), /no parameter \$b/)

@@ -12,6 +12,8 @@ import { syntaxOf, walk } from './syntax.ts'
 
 /** A value counts for each place that takes it. */
 const BOUND_LENGTH_MAX = 2_000_000
+/** DuckDB's parser replaces these outside quotes, but it takes an apostrophe in a block comment for a quote. */
+const UNICODE_SPACE = /[\u00a0\u2000-\u200f\u202f\u205f\u2060\u3000\ufeff]/
 
 /** Rejects with SqlError if a parameter has no value, or a value no parameter. */
 export async function withParameters(connection: DuckDBConnection, sql: string, given: StatementParameters): Promise<string> {
@@ -38,5 +40,6 @@ function constantOf(value: Parameter): string {
   if (Array.isArray(value)) return `[${value.map(constantOf).join(', ')}]`
   if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER)
     throw new SqlError('invalid', 'a parameter is a number beyond 2^53, which JSON may have rounded', 'Pass it as a string.')
+  if (typeof value === 'string' && UNICODE_SPACE.test(value)) return `decode(unhex('${Buffer.from(value).toString('hex')}'))`
   return `(${typeof value === 'string' ? literal(value) : String(value)})`
 }
