@@ -147,6 +147,16 @@ test('a file does not change the type of the values that a topic has', async () 
   assert.deepEqual(await tableOf(topic, ['price']), { price: 'DOUBLE [1.23456, NULL, 2.5]' })
 })
 
+test('a file does not change the type of a field that only old records have', async () => {
+  const topic = await newTopic(api, 1)
+  await output(env, ['produce', topic], { input: `{"price":1.23456,"items":[{"cost":0.125}]}\n${'{"n":1}\n'.repeat(1000)}` })
+  await rowsOf(`SELECT count(*) FROM "${topic}"`)
+  const send = async (query: string) => await bayou(env, ['produce', topic, await parquet(`SELECT ${query}`)])
+  await fails(send('1.25 price'), 1, /price has the type decimal\(3,2\), but numbers without a type hint/)
+  await fails(send('[{cost: 1.5}] items'), 1, /items.cost has the type decimal/)
+  assert.equal((await send('2.5::DOUBLE price, [{cost: 1.5::DOUBLE, tax: 0.5}] items')).code, 0)
+})
+
 test('a wide file gets all its columns, also with commas in their names', async () => {
   const columns = Array.from({ length: 250 }, (_, at) => `${at}.5::DECIMAL(5,1) AS "net${at < 200 ? '__' : ', '}c${at}"`)
   await output(env, ['produce', 'wide', await parquet(`SELECT ${columns.join()}`)])

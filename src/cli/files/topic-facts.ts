@@ -1,7 +1,9 @@
 /** What a topic expects of the records of a file. Nothing is known of a topic that is new, or that the user may only write to. */
 import { messageOrUndefined } from '../../../storage/json/message-json.ts'
 import { parseTime } from '../../../storage/values/json-forms/time-reader.ts'
+import { columnName } from '../../../storage/values/value-fields.ts'
 import type { Api } from '../../contract/routes.ts'
+import type { Table } from '../../contract/tables.ts'
 import type { TopicDetail } from '../../contract/topics.ts'
 import { usageError } from '../failure.ts'
 import type { ColumnType } from './csv-readings.ts'
@@ -12,6 +14,14 @@ const AHEAD_MS = 3_600_000
 
 /** What a JSON value looks like. */
 export type ValueKind = ColumnType | 'object'
+
+/** By the names of Delta's types. All others hold text. */
+const COLUMN_KINDS: readonly (readonly [RegExp, ValueKind])[] = [
+  [/^(integer|long|float|double|decimal)$/, 'number'],
+  [/^(date|timestamp)/, 'date'],
+  [/^boolean$/, 'boolean'],
+  [/^(struct|map)$/, 'object'],
+]
 
 /** The fields that have one type in the newest records. */
 export async function recentTypes(api: Api, detail: TopicDetail | null): Promise<Map<string, ColumnType>> {
@@ -27,8 +37,11 @@ export async function recentTypes(api: Api, detail: TopicDetail | null): Promise
   return new Map([...types].filter((entry): entry is [string, ColumnType] => entry[1] !== null))
 }
 
-/** The kinds of values that the newest records have in the fields of a file. Both maps are by the paths that type hints use. */
-export async function recentKinds(
+/**
+ * The kinds of values that a topic has in the fields of a file: those of its newest records, or else that of the field's column. Both maps
+ * are by the paths that type hints use.
+ */
+export async function presentKinds(
   api: Api,
   detail: TopicDetail | null,
   types: ReadonlyMap<string, string>,
@@ -45,7 +58,26 @@ export async function recentKinds(
   }
   for (const object of await recentObjects(api, detail)) for (const [name, member] of Object.entries(object)) note(name, member)
   for (const found of kinds.values()) if (found.has('text')) found.delete('date')
+  if (detail?.operations.includes('READ') !== true || detail.records === 0) return kinds
+  const { columns } = await api.call('GET /topics/:topic/table', { topic: detail.name })
+  for (const path of types.keys().filter(one => !kinds.has(one))) {
+    const type = columnTypeAt(path, columns)
+    if (type !== undefined) kinds.set(path, new Set([COLUMN_KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? 'text']))
+  }
   return kinds
+}
+
+/** Returns the name of the type inside any lists. The API lists each member of a struct, but those inside a list only in its type. */
+function columnTypeAt(path: string, columns: Table['columns']): string | undefined {
+  const names = path.split('.').map((name, at) => columnName(name, at === 0).toLowerCase())
+  const wanted = `${names.join('.')}.`
+  for (const { name, type } of columns) {
+    const own = `${name.toLowerCase()}.`
+    if (own === wanted) return /^(?:array<)*(\w+)/.exec(type)![1]
+    if (own.startsWith(wanted)) return 'struct'
+    if (wanted.startsWith(own)) return new RegExp(`[<,]${RegExp.escape(names.at(-1)!)}:(?:array<)*(\\w+)`, 'i').exec(type)?.[1]
+  }
+  return undefined
 }
 
 async function recentObjects(api: Api, detail: TopicDetail | null): Promise<object[]> {

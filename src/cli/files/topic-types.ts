@@ -7,7 +7,7 @@ import { ApiError } from '../../contract/api-error.ts'
 import type { TopicDetail } from '../../contract/topics.ts'
 import type { Client } from '../client/client.ts'
 import { invalid } from './refusal.ts'
-import { recentKinds } from './topic-facts.ts'
+import { presentKinds } from './topic-facts.ts'
 import type { ValueKind } from './topic-facts.ts'
 
 export const INFER_HINT = 'To send the rows all the same, and let the table infer its types from them, use --infer-types.'
@@ -64,7 +64,7 @@ export async function carryTypes(api: Client, topic: string, detail: TopicDetail
     const { configs } = await api.call('GET /topics/:topic/configs', { topic })
     const config = (wanted: string): string => configs.find(({ name }) => name === wanted)?.value ?? ''
     if (config('bayou.value.format') === 'bytes') return []
-    const [own, known, columns] = [pairsIn(config(HINTS)), await recentKinds(api, detail, byPath), columnsFor(byPath)]
+    const [own, known, columns] = [pairsIn(config(HINTS)), await presentKinds(api, detail, byPath), columnsFor(byPath)]
     const set = async (replacements: Replacements, wanted: Wanted): Promise<HintPair[]> => {
       const hints = withTypes(own, wanted, known, replacements)
       const added = hints.filter(hint => !own.includes(hint))
@@ -89,7 +89,7 @@ export async function carryTypes(api: Client, topic: string, detail: TopicDetail
   }
 }
 
-/** Returns the hints `own` with those that `types` need. `known` are the kinds in the topic's newest records. Throws ApiError. */
+/** Returns the hints `own` with those that `types` need. `known` are the kinds that the topic has. Throws ApiError. */
 function withTypes(
   own: readonly HintPair[],
   { byPath: types, blanks, texts }: Wanted,
