@@ -1,5 +1,6 @@
 /** A field keeps its name, in the table and in SQL, and the record stays whole whatever its columns are called. */
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 import { apiAt, refused } from '../admin/support.ts'
 import { patient, rowsOf } from '../sql/support.ts'
@@ -123,6 +124,21 @@ test('the current state and an erasure tell the key of the record from the field
   await api.call('POST /topics/:topic/erasures', { topic: 'states', where: `key = 'field 2'` })
   await eventually('the erasure', async () => (await rowsOf(api, current)).length === 1)
   await expect('SELECT id FROM states ORDER BY recordOffset', [1], [3])
+})
+
+test('an erasure takes the name of a nested field out of the files of a current-state table', { skip: noDeltaReaders }, async t => {
+  const reader = new DeltaReader()
+  t.after(() => reader.close())
+  await create('scores', [{ points: { redfox: 5 }, won: { redfox: 1 } }, { points: { bluejay: 7 } }], { 'bayou.current.table': 'true' })
+  await eventually('the table', async () => (await tableOf('scores')).current?.rows === 2)
+  const { id } = await api.call('POST /topics/:topic/erasures', { topic: 'scores', keys: ['k0'] })
+  await eventually('the erasure', async () => (await api.call('GET /topics/:topic/erasures/:id', { topic: 'scores', id })).step !== 'rows')
+  const folder = `${broker.store}/current/scores`
+  const files = await reader.query('duckdb', folder, 'SELECT filename, points.bluejay FROM {}')
+  assert.deepEqual(
+    files.map(([path, points]) => [readFileSync(path.replace('file://', '')).includes('redfox'), points]),
+    [[false, 7]],
+  )
 })
 
 test('other programs append fields, or keys and values, and merge the files', { skip: noDeltaReaders }, async t => {

@@ -26,12 +26,19 @@ export async function writeFiles(
   const key = keyColumn.name
   // If the table has the columns of a topic, a message that is stored as bytes is in the ordinary column `value`.
   const message = topicFields.every(field => columns.some(({ name }) => name === field.name)) ? 'value' : messageColumns[0].name
-  const options = parquetOptions(all, compression)
-  const items = all.map(({ name, physicalName }) => `${identifier(name)} AS ${identifier(physicalName)}`)
   const write = async (from: string, number: number): Promise<WrittenFile[]> => {
     const path = `written ${number}.parquet`
-    const copy = await connection.run(`COPY (SELECT ${items.join(', ')} FROM ${from}) TO '${path}' (${options})`)
-    return copy.rowsChanged === 0 ? [] : [await describe(connection, path, lost, message, all)]
+    const copy = async (some: readonly DeltaField[]): Promise<number> => {
+      const items = some.map(({ name, physicalName }) => `${identifier(name)} AS ${identifier(physicalName)}`)
+      const sql = `COPY (SELECT ${items.join(', ')} FROM ${from}) TO '${path}' (${parquetOptions(some, compression)})`
+      return (await connection.run(sql)).rowsChanged
+    }
+    if ((await copy(all)) === 0) return []
+    const file = await describe(connection, path, lost, message, all)
+    // The topic may have lost a nested column because an erasure has dropped the name of a member.
+    const needed = all.filter(({ name, type }) => type.kind === 'primitive' || file.facts.empty?.includes(name) !== true)
+    if (needed.length < all.length) await copy(needed)
+    return [file]
   }
   // Nothing depends on the order within a file. It helps compression, but is not worth a sort for each change.
   if (pieces === 1) return await write(rows, 0)
