@@ -677,3 +677,28 @@ test('a text with a fraction is not rounded to the whole number that it is compa
   await expect('SELECT kg = 9, count(*) FROM weights GROUP BY kg = 9 ORDER BY 1', [false, 1], [true, 1])
   await expect('SELECT kg FROM weights JOIN (SELECT 1 AS qty) USING (qty)', ['9.4'])
 })
+
+test('a text that is compared with a number may stand in a window, in TRY and behind an alias', async () => {
+  await create('replies', ['{"n":1,"status":"200"}', '{"n":2,"status":"404"}', '{"n":3,"status":"200"}'], {
+    'bayou.value.json.hints': 'status:text',
+  })
+  const aliased = 'SELECT n, status = 200 AS ok FROM replies WHERE ok ORDER BY n'
+  await expect(aliased, [1, true], [3, true])
+  await expect(
+    'SELECT count(*) OVER (PARTITION BY status = 200), try(status = 404) FROM replies ORDER BY n',
+    [2, false],
+    [1, true],
+    [2, false],
+  )
+  await send('replies', '{"n":4,"status":"2xx"}')
+  await refused(api.call('POST /sql', { sql: aliased }), 422, 'INCOMPLETE', /status is not always a number: "2xx" at partition 0, offset 3/)
+})
+
+test('a text keeps its characters beside another that is compared with a number', async () => {
+  await create('builds', ['{"version":"1.5","zip":"10115","sizes":"[7]"}'], { 'bayou.value.json.hints': 'version:text,zip:text' })
+  await expect('SELECT version[1] FROM builds WHERE zip = 10115', ['1'])
+  await expect('SELECT version[1] FROM builds WHERE zip > 1', ['1'])
+  await expect('SELECT count(*) FROM builds WHERE sizes[1] = 7', [1])
+  await expect('SELECT version[1:2] FROM builds WHERE left(zip, 2) = 10', ['1.'])
+  await refused(api.call('POST /sql', { sql: 'SELECT version[1:2] FROM builds WHERE version = 2' }), 422, 'INCOMPLETE', /"1\.5"/)
+})

@@ -44,11 +44,15 @@ export class Gaps {
   readonly #code = `bayou gap ${crypto.randomUUID()}`
   readonly #waived = new Set<string>()
 
-  /** Returns SQL that raises the error of a gap, or NULL if the user accepts it. */
-  raise(gap: Gap, seen: Seen): string {
+  /**
+   * Returns SQL that raises the error of a gap, or NULL if the user accepts it. With `numberType`, it is a cast that fails: `error` is
+   * volatile, so DuckDB takes it neither in the keys of a window, nor in TRY, nor in an alias that the statement uses.
+   */
+  raise(gap: Gap, seen: Seen, numberType?: string): string {
     if (this.#waived.has(gap.text)) return 'NULL'
     const parts = Object.entries(seen).map(([name, sql]) => `${literal(name)}, ${name === 'value' ? shortened(sql) : sql}`)
-    return `error(${literal(`${this.#code} ${this.#raised.push(gap) - 1} `)} || hex(json_object(${parts.join(', ')})::VARCHAR))`
+    const text = `${literal(`${this.#code} ${this.#raised.push(gap) - 1} `)} || hex(json_object(${parts.join(', ')})::VARCHAR)`
+    return numberType === undefined ? `error(${text})` : `CAST(${text} AS ${numberType})`
   }
 
   /** Returns SQL for `value` that raises an error in the rows with one of the gaps. */

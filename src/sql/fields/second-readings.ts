@@ -163,14 +163,16 @@ export class SecondReadings {
       const found = some.length > 2 ? await this.usesOf(some, { isPlaced: false }) : null
       return found?.uses.some(({ kind }) => kinds.test(kind)) === false ? [] : some
     }
+    const usedTexts = await ifUsed(texts, /^(equality|order|number|member|json)$/)
     let hasChanged = false
     for (const one of [
-      ...(await ifUsed(texts, /^(equality|order|number|member|json)$/)),
+      ...usedTexts,
       ...(hasFailed
         ? [...mixed, ...(await ifUsed(numbers, /^word$/))]
         : mixed.filter(some => isNamed(some) && /^(VARCHAR|JSON)$/.test(commonTypeOf(some.field)))),
     ])
       hasChanged = (await this.#try(one, hasFailed)) || hasChanged
+    for (const one of hasFailed ? usedTexts : []) hasChanged ||= await this.#try(one, true, true)
     return hasChanged
   }
 
@@ -180,7 +182,10 @@ export class SecondReadings {
     const doubles = [...texts, ...mixed].filter(isReadAsNumber)
     const mayRound = async (some: readonly ViewField[]): Promise<boolean> => {
       const found = await this.usesOf(some, { sql, doubles, isPlaced: false })
-      return found?.uses.some(({ kind, exactType }) => /^(equality|order)$/.test(kind) && exactType !== 'fraction') !== false
+      if (found !== null) return found.uses.some(({ kind, exactType }) => /^(equality|order)$/.test(kind) && exactType !== 'fraction')
+      if (some.length > 1) return true
+      // Some uses of a text, such as a slice, take no VARIANT. The field is the one that is cast if the cast goes away with its type.
+      return (await this.usesOf([], { sql, doubles, anyTyped: some }))?.conversions.includes('text as number') === false
     }
     const all = this.#views.flatMap(view =>
       view.usedFields
@@ -263,7 +268,8 @@ export class SecondReadings {
     return true
   }
 
-  async #try(one: ViewField, hasFailed = true): Promise<boolean> {
+  /** `code[1]` of a text is a character. Only with `isLastResort` is it taken for an element of a list that the column has as JSON. */
+  async #try(one: ViewField, hasFailed = true, isLastResort = false): Promise<boolean> {
     const { view, field } = one
     if (this.#tried.has(keyOf(one))) return false
     this.#tried.set(keyOf(one), [])
@@ -274,6 +280,11 @@ export class SecondReadings {
     if (found === null) return false
     const { uses } = found
     const has = (...kinds: Use['kind'][]): boolean => uses.some(({ kind }) => kinds.includes(kind))
+    const isIndexed = has('member') && uses.every(({ member = '1' }) => /^\d+$/.test(member))
+    if (isIndexed && !isLastResort && scalarTypesOf(field).join() === 'VARCHAR') {
+      this.#tried.delete(keyOf(one))
+      return false
+    }
     const isNumber = field.parts.length === 1 && isNumeric(scalarTypesOf(field)[0]!)
     // A filter that leaves out a word must also work while no row has that word.
     if (isNumber && !has('word')) return false
@@ -345,7 +356,11 @@ export class SecondReadings {
   #conversionFor({ kind, exactType }: Use, { view, field }: ViewField, type: string): Pick<Conversion, 'type' | 'body'> | null {
     const types = scalarTypesOf(field)
     const fail = (to: string, variant: string): string =>
-      this.#statement.gaps.raise(this.misfitOf(view, field, to), { value: `to_json(${variant})::VARCHAR` })
+      this.#statement.gaps.raise(
+        this.misfitOf(view, field, to),
+        { value: `to_json(${variant})::VARCHAR` },
+        kind === 'equality' ? to : undefined,
+      )
     if (view.mayBeUnion(field.parts)) return null
     if (kind === 'json') return { type: 'JSON', body: convert.variantToJson }
     if (kind === 'truth') return { type: 'BOOLEAN', body: variant => convert.variantToTruth(variant, fail('BOOLEAN', variant)) }
