@@ -157,6 +157,14 @@ test('a file does not change the type of a field that only old records have', as
   assert.equal((await send('2.5::DOUBLE price, [{cost: 1.5::DOUBLE, tax: 0.5}] items')).code, 0)
 })
 
+test('further files load without the HTTP port', async () => {
+  const [topic, onlyKafka] = [await newTopic(api, 1), { BAYOU_BROKER: broker.address }]
+  const first = await parquet('SELECT 1::BIGINT id, 1.25 price')
+  for (const path of [first, first, await parquet('SELECT 2::BIGINT id, 2.25 price, 0.5 tax')])
+    await output(onlyKafka, ['produce', topic, path])
+  assert.equal((await valuesOf(topic)).length, 3)
+})
+
 test('a wide file gets all its columns, also with commas in their names', async () => {
   const columns = Array.from({ length: 250 }, (_, at) => `${at}.5::DECIMAL(5,1) AS "net${at < 200 ? '__' : ', '}c${at}"`)
   await output(env, ['produce', 'wide', await parquet(`SELECT ${columns.join()}`)])

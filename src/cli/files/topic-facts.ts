@@ -2,6 +2,7 @@
 import { messageOrUndefined } from '../../../storage/json/message-json.ts'
 import { parseTime } from '../../../storage/values/json-forms/time-reader.ts'
 import { columnName } from '../../../storage/values/value-fields.ts'
+import { ApiError } from '../../contract/api-error.ts'
 import type { Api } from '../../contract/routes.ts'
 import type { Table } from '../../contract/tables.ts'
 import type { TopicDetail } from '../../contract/topics.ts'
@@ -58,13 +59,24 @@ export async function presentKinds(
   }
   for (const object of await recentObjects(api, detail)) for (const [name, member] of Object.entries(object)) note(name, member)
   for (const found of kinds.values()) if (found.has('text')) found.delete('date')
-  if (detail?.operations.includes('READ') !== true || detail.records === 0) return kinds
-  const { columns } = await api.call('GET /topics/:topic/table', { topic: detail.name })
-  for (const path of types.keys().filter(one => !kinds.has(one))) {
+  const others = [...types.keys()].filter(path => !kinds.has(path))
+  if (others.length === 0 || detail?.operations.includes('READ') !== true || detail.records === 0) return kinds
+  const columns = await columnsOf(api, detail.name)
+  for (const path of others) {
     const type = columnTypeAt(path, columns)
     if (type !== undefined) kinds.set(path, new Set([COLUMN_KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? 'text']))
   }
   return kinds
+}
+
+/** Only the HTTP port lists the columns, and loading a file does not need that port. */
+async function columnsOf(api: Api, topic: string): Promise<Table['columns']> {
+  try {
+    return (await api.call('GET /topics/:topic/table', { topic })).columns
+  } catch (error) {
+    if (error instanceof ApiError) return []
+    throw error
+  }
 }
 
 /** Returns the name of the type inside any lists. The API lists each member of a struct, but those inside a list only in its type. */
