@@ -56,6 +56,17 @@ test('fields and keys of derived topics', async t => {
     assert.equal((await stored.upgrade()).sources[0].anyCase, undefined)
   })
 
+  await t.test('a new member beside one with its name in another case is a new member', async () => {
+    const later = [
+      { n: 1, u: { ID: 'new', id: 2 } },
+      { n: 1, u: { ID: 3 } },
+    ]
+    const run = async (sql: string) => await (await compiled(job, sql, { t: [{ n: 1, u: { id: 1 } }] })).run(later)
+    assert.deepEqual((await run('SELECT * EXCLUDE (n) FROM t')).values, ['{"u":{"id":2}}', '{"u":{"ID":3}}'])
+    const { values, failed } = await run('SELECT coalesce(u, NULL) AS u FROM t')
+    assert.deepEqual([values, failed], [['{"u":{"id":3}}'], ['0 type u']])
+  })
+
   await t.test('the key of the source stays that through aliases and subqueries', async () => {
     const setsKey = async (sql: string) => (await compiled(job, sql, { t: [{ id: 1, s: 'x' }] })).plan.sets.key
     for (const sql of [

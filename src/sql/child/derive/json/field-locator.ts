@@ -40,6 +40,7 @@ export class FieldLocator {
   document = 0
   readonly #notes: NoteTaker
   readonly #finder = new MemberFinder()
+  readonly #lookahead = new MemberFinder()
   readonly #fromDocument = new RangeCopier()
 
   /** `root` is where the documents are in a message. */
@@ -128,6 +129,7 @@ export class FieldLocator {
     }
     kept.complete?.()
     this.#add(out, start, start + 1)
+    let spelled: ReadonlySet<Field> | undefined
     // `from` is the position after the previous item. The white space and the comma in front of an item are copied or dropped with it.
     for (let [from, place, count] = [start + 1, 0, 0]; ; place++) {
       const next = skipSpace(bytes, from, end)
@@ -137,7 +139,15 @@ export class FieldLocator {
       }
       const at = bytes[next] === comma ? skipSpace(bytes, next + 1, end) : next
       const value = found === kind.array ? at : this.#finder.read(kept, place, at, end)
-      const member = found === kind.array ? kept : (this.#finder.field ?? kept.members.get(null))
+      const { field, isExact } = this.#finder
+      // Beside its exact spelling, a name in another case is a member of its own.
+      const isOther =
+        found === kind.object &&
+        field !== undefined &&
+        !isExact &&
+        kept.anyCase.size > 0 &&
+        (spelled ??= this.#spelledIn(kept, start, end)).has(field)
+      const member = found === kind.array ? kept : ((isOther ? undefined : field) ?? kept.members.get(null))
       if (member === undefined || (member.keeps === 'empty' && !isEmpty(bytes, value, this.#finder.skip(value, end)))) {
         from = this.#finder.skip(value, end)
         if (!isEmpty(bytes, value, from)) this.#noteLeftOut(kept, at, this.#finder.nameEnd)
@@ -146,6 +156,15 @@ export class FieldLocator {
       this.#add(out, count++ === 0 && place > 0 ? at : from, value)
       from = this.#addKept(out, member, value, end)
     }
+  }
+
+  /** Returns those of `parent.anyCase` that an object has under their exact names. */
+  #spelledIn(parent: Field, start: number, end: number): Set<Field> {
+    const [finder, fields] = [this.#lookahead, new Set<Field>()]
+    finder.use(this.bytes)
+    for (let at = finder.first(parent, start, end), place = 1; at > 0; at = finder.next(parent, place++, finder.skip(at, end), end))
+      if (finder.field !== undefined && finder.isExact) fields.add(finder.field)
+    return fields.intersection(new Set(parent.anyCase.values()))
   }
 
   #add(out: PrintedBytes, start: number, end: number): void {
