@@ -166,7 +166,7 @@ export class TypedEncoding {
     const { columns, hasOldRules } = this
     const lookups = await this.lookupsFor(config, aside)
     try {
-      const encoding = { config: { ...config, hasOldRules }, columns, lookups, aside, turn }
+      const encoding = { config: { ...config, hasOldRules, names: request.names }, columns, lookups, aside, turn }
       const file = await encodeGrowing(encoding, values => this.#workers.encode({ ...request, values }))
       this.#failures = 0
       // Older rows may have values for a new column.

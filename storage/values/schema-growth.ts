@@ -9,7 +9,8 @@
  *     const id = schema.column(items.element, 'id', 'long')
  *     const leaf = columns.leaf('long', id.path)
  */
-import { partNamed } from '../record-names.ts'
+import { partNamed, storedName } from '../record-names.ts'
+import type { RecordNames } from '../record-names.ts'
 import { CandidateTypes } from './auto/candidate-types.ts'
 import { growingMaps, hasIdKeys, isKey, largestStructs } from './crowded-objects.ts'
 import { FieldNode, nodesBelow, shapeName, sizeOf } from './field-node.ts'
@@ -46,6 +47,8 @@ export interface GrowthLimits {
   readonly hasNewRules?: boolean
   /** See `RecordFormats`. */
   readonly mayRollBack?: boolean
+  /** The names of the table, once it has chosen them. */
+  readonly names?: RecordNames | undefined
   /** For a derived topic: the SQL types of its query, which count whatever the values look like. */
   readonly sqlTypes?: readonly FieldSqlType[]
   /** Whether the missed values of a field are counted by its name, however many other fields have some. */
@@ -95,6 +98,7 @@ export class ValueSchema {
   readonly #isFixed: boolean
   readonly #maps = new Set<FieldNode>()
   readonly #sqlTypes: readonly FieldSqlType[]
+  readonly #names: RecordNames
   #newStructs = 0
   /** Table columns that go to another field in the next encoding attempt, because that field has exactly the column's name. */
   readonly #nextOwners = new Map<FieldNode, string>()
@@ -113,6 +117,7 @@ export class ValueSchema {
     this.#declaredMax = Math.max(columnsMax, declaredMax)
     this.#isFixed = isFixed
     this.#sqlTypes = limits.sqlTypes ?? []
+    this.#names = limits.names ?? ''
     this.#load(this.root, table, false)
     if (!widens || limits.hasOldRules === true) for (const leaf of this.leaves) leaf.widensForTexts = false
     this.#load(this.root, added, true)
@@ -163,9 +168,11 @@ export class ValueSchema {
     if (known !== undefined) return known
     const usual = columnName(field, parent === this.root)
     if (parent === this.root && type === null && partNamed(field) !== undefined) this.blankParts.add(field)
+    // If the table keeps the name `key` for that field, it stores the column `value_key` under it.
+    const isKept = parent === this.root && partNamed(field) === undefined && partNamed(storedName(this.#names, usual)) !== undefined
     let name = usual
     // A field whose name is not free, as it differs from another only by case, gets a number.
-    for (let n = 2; !isFreeName(parent, name, type); name = `${usual}_${n++}`) {
+    for (let n = 2; (isKept && name === usual) || !isFreeName(parent, name, type); name = `${usual}_${n++}`) {
       const there = parent.children.get(name.toLowerCase())
       if (there === undefined) continue
       if (there.owner === null && (there.isDeclared || there.name === name)) return this.#own(there, field, true)

@@ -69,3 +69,17 @@ test('a config renames the columns of all files while records keep coming, and b
     await scene.env.clock.sleep(10_000)
     assertNames(scene, '')
   }))
+
+for (const [flushes, columns] of [
+  [['{"key":null,"value_key":1}'], ['value_key']],
+  [
+    ['{"id":1,"key":null}', '{"value_key":1}', '{"key":2}'],
+    ['id', 'value_key_2', 'key'],
+  ],
+])
+  test(`the field value_key does not get the name key: ${flushes!.join()}`, () =>
+    Scene.run({ values }, async scene => {
+      for (const message of flushes!) await scene.flush(message)
+      await scene.env.clock.sleep(120_000)
+      assert.deepEqual(columnsOf(scene).slice(8), columns)
+    }))

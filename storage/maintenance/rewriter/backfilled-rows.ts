@@ -37,7 +37,8 @@ export async function* backfilledParts(
   for (let next: RowPlace | null = { partition: 0, offset: 0 }; next !== null;) {
     const from: RowPlace = next
     const lookups = await encoding.lookupsFor(config)
-    const part = await encodeGrowing({ config: { ...config, hasOldRules: encoding.hasOldRules }, columns, lookups }, async values => {
+    const ofTable = { ...config, hasOldRules: encoding.hasOldRules, names: request.names }
+    const part = await encodeGrowing({ config: ofTable, columns, lookups }, async values => {
       assertLed(shard)
       const attempt = await parquet.backfill({ ...request, from, carried, values })
       carried = attempt.carried
