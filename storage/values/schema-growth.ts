@@ -47,6 +47,8 @@ export interface GrowthLimits {
   readonly hasNewRules?: boolean
   /** See `RecordFormats`. */
   readonly mayRollBack?: boolean
+  /** See `RecordFormats`. */
+  readonly addsNoAmounts?: boolean
   /** The names of the table, once it has chosen them. */
   readonly names?: RecordNames | undefined
   /** For a derived topic: the SQL types of its query, which count whatever the values look like. */
@@ -88,6 +90,7 @@ export class ValueSchema {
   /** The top-level fields that are named like a part of the record, and have been null or empty. */
   readonly blankParts = new Set<string>()
   readonly hasNewRules: boolean
+  readonly addsAmounts: boolean
   /** Set once it is certain that a new struct will become text, so that the file is encoded again. */
   losesStructs = false
   #isCrowded = false
@@ -112,6 +115,7 @@ export class ValueSchema {
     this.missed = new MissedFields(isWatched)
     this.widens = widens
     this.hasNewRules = widens && limits.hasNewRules === true
+    this.addsAmounts = limits.addsNoAmounts !== true
     this.mayRollBack = limits.mayRollBack === true
     this.#columnsMax = columnsMax
     this.#declaredMax = Math.max(columnsMax, declaredMax)

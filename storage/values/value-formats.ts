@@ -25,6 +25,8 @@ export interface RecordFormats {
   readonly jsonHints?: readonly Hint[]
   /** For a derived topic: the SQL types of its query. */
   readonly sqlTypes?: readonly FieldSqlType[]
+  /** Set if an amount in quotes is a text, unless its field has a column already. */
+  readonly addsNoAmounts?: boolean
   /** Absent if keys have no typed columns. */
   readonly keyFormat?: 'schema' | 'auto'
   /** Values without the id of a schema have the latest version of this subject. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 import { apiAt, refused } from '../admin/support.ts'
+import { caughtUp } from '../derive/support.ts'
 import { patient, rowsOf } from '../sql/support.ts'
 import { eventually } from '../support/broker.ts'
 import { DeltaReader, noDeltaReaders } from '../support/delta-reader.ts'
@@ -124,6 +125,35 @@ test('the current state and an erasure tell the key of the record from the field
   await api.call('POST /topics/:topic/erasures', { topic: 'states', where: `key = 'field 2'` })
   await eventually('the erasure', async () => (await rowsOf(api, current)).length === 1)
   await expect('SELECT id FROM states ORDER BY recordOffset', [1], [3])
+})
+
+test('a copy of amounts in quotes has the type of its source, also when other places follow', async () => {
+  await create('releases', [{ version: '2.10', parts: [{ version: '2.10' }] }])
+  await api.call('POST /derived-topics', { name: 'versions', sql: 'SELECT key, version, parts FROM releases' })
+  await caughtUp(api, 'versions')
+  await expect('SELECT typeof(version), typeof(parts[1].version) FROM versions', ['DECIMAL(18,2)', 'DECIMAL(18,2)'])
+  await flush('releases', { version: '2.1', parts: [{ version: '2.1' }] })
+  await caughtUp(api, 'versions')
+  for (const topic of ['releases', 'versions'])
+    await expect(`SELECT count(DISTINCT version), count(DISTINCT parts[1].version) FROM ${topic}`, [2, 2])
+})
+
+test('a copy of amounts in quotes is a DECIMAL before it has rows', async () => {
+  await create('prices', [{ price: '0.10', all: ['0.100'] }])
+  await api.call('POST /derived-topics', { name: 'dear', sql: 'SELECT key, price, "all" FROM prices WHERE price > 1' })
+  await api.call('POST /derived-topics', { name: 'tripled', sql: 'SELECT key, price * 3 AS price, "all"[1] * 3 AS first FROM dear' })
+  await flush('prices', { price: '1.10', all: ['1.100'] })
+  for (const topic of ['dear', 'tripled']) await caughtUp(api, topic)
+  await expect('SELECT price::TEXT, first::TEXT FROM tripled', ['3.30', '3.300'])
+})
+
+test('a derived query reads amounts in quotes as text unless the table of its source has them as a DECIMAL', async () => {
+  await create('builds', [{ version: '2.10' }], { 'bayou.value.format': 'bytes' })
+  await expect('SELECT typeof(version) FROM builds', ['VARCHAR'])
+  await api.call('POST /derived-topics', { name: 'newer', sql: `SELECT key, version FROM builds WHERE version <> '2.1'` })
+  await flush('builds', { version: '2.1' }, { version: '2.10.1' })
+  await caughtUp(api, 'newer')
+  await expect('SELECT version FROM newer ORDER BY ALL', ['2.10'], ['2.10.1'])
 })
 
 test('an erasure takes the name of a nested field out of the files of a current-state table', { skip: noDeltaReaders }, async t => {

@@ -184,7 +184,9 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
       lacksColumns: tableLacks,
     }
   }
-  const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [batch])
+  // As in SQL, amounts in quotes are numbers only where the table has them as such, or will have them, as examples show.
+  const ofBatch = { ...config, addsNoAmounts: sample.batch !== null || !isAuto }
+  const { metadata, values } = await typing.typed({ topic: topic.name, config: ofBatch, table }, [batch])
   // The table's columns also stem from the schemas of older records.
   const [refs, marks] = [valueSchemasIn(values.marks), [...ofFiles, ...values.marks]]
   const written = await Promise.all(valueSchemasIn(refs.length === 0 ? [] : marks).map(async ref => (await layouts.byRef(ref)).id))
@@ -195,7 +197,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   }
   const latest = refs.length === 0 ? [] : await Promise.all(Array.from(new Set(subjects), async name => (await layouts.latest(name)).id))
   const ids = [...latest, ...written.toSorted((a, b) => (b ?? 0) - (a ?? 0))].filter(id => id !== undefined)
-  const unlimited = { topic: topic.name, config: { ...config, columnsMax: SCHEMA_COLUMNS_MAX }, table: null }
+  const unlimited = { topic: topic.name, config: { ...ofBatch, columnsMax: SCHEMA_COLUMNS_MAX }, table: null }
   const schemaIds = [...new Set(ids)].slice(0, SCHEMAS_MAX)
   const schemas = await Promise.all(schemaIds.map(async id => (await layouts.byRef(id)).schema))
   const readings = await readingsIn(topic.name, config.subject, schemaIds, layouts)

@@ -43,6 +43,7 @@ function jsonOf(outline: Outline, path: readonly string[], hints: readonly Hint[
   const hint = path.length === 0 ? undefined : hintFor(hints, path.join('.'))
   if (typeof outline === 'string' && hint === undefined && isConverted(path)) return null
   if (typeof outline === 'string') return outline === 'null' || hint === undefined || hint.type === 'map' ? SCALARS[outline] : fitting(hint)
+  if (outline.kind === 'amount') return hint === undefined || hint.type === 'map' ? `"${(0).toFixed(outline.places)}"` : fitting(hint)
   if (outline.kind === 'object') {
     const members = outline.members.map(([name, inner]) => [
       name,

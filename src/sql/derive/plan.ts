@@ -68,6 +68,7 @@ export type Outline =
   | 'string'
   | 'date'
   | 'timestamp'
+  | { readonly kind: 'amount'; readonly places: number }
   | { readonly kind: 'list' | 'map'; readonly of: Outline }
   | { readonly kind: 'object'; readonly members: readonly (readonly [name: string, Outline])[] }
 

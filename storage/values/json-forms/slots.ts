@@ -117,7 +117,7 @@ export class Slots {
       for (const { object, field, start: at } of news) this.#visitMember(object, field, treeOf(bytes, at, end))
     }
     const isChange = this.documents !== 'bare' && isChangeEvent(bytes, skipPrelude(bytes, start, end), end)
-    this.#findsMoney = this.#hasNewRules && !isChange
+    this.#findsMoney = this.#hasNewRules && this.#schema.addsAmounts && !isChange
     if (isChange) this.#schema.asDeclared(visit)
     else visit()
     if (!this.#hasGrown) return

@@ -1,4 +1,6 @@
 /** Relates typed columns to the fields that producers write. */
+import { isMoneyType } from '../../../../storage/values/json-forms/quoted-values.ts'
+import type { LeafType } from '../../../../storage/values/leaf-column.ts'
 import { listStep } from '../../../../storage/values/repeats.ts'
 import { columnName, fieldName, groupKind, ownerOf } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
@@ -14,6 +16,12 @@ export interface TextColumn {
 export function isFurther({ name, field = '' }: ValueField): boolean {
   const [suffix] = /:\w+$| nanos$|^\0.*/.exec(field) ?? []
   return suffix !== undefined && !name.includes(suffix)
+}
+
+/** Whether the column has amounts in quotes, or lists of them. */
+export function hasAmounts({ type, sqlType }: Pick<ValueField, 'type' | 'sqlType'>): boolean {
+  while (typeof type === 'object' && groupKind(type) === 'list') type = itemOf(type).type
+  return sqlType !== undefined && typeof type === 'string' && isMoneyType(type as LeafType)
 }
 
 /** The name that the producer has written for the field of a column. */

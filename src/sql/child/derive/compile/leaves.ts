@@ -8,7 +8,7 @@ import { folded } from '../../../sql-text.ts'
 import { duckdb } from '../../duckdb.ts'
 import { leavesOf } from './outputs.ts'
 import type { Output, RecordParts } from './outputs.ts'
-import { isFurther, itemOf, writtenName } from '../typed-fields.ts'
+import { hasAmounts, isFurther, itemOf, writtenName } from '../typed-fields.ts'
 
 /** `widened` is what the query returns if its integer fields have fractions. `hasParts` tells the columns that may have recursive parts. */
 export function leavesIn(
@@ -28,7 +28,8 @@ export function leavesIn(
       const leaf = {
         path: [...root, ...(written.find(one => one !== undefined)?.names ?? path)],
         copied: copies.map((copy, source) => (copy === undefined ? null : [...copy.path, ...written[source]!.names])),
-        hint,
+        // Under a hint, "2.1" would equal "2.10". Without one, the table treats amounts in quotes as its source does.
+        hint: written.some(one => one?.isAmount) ? null : hint,
         mayWiden: hint !== others[at]?.hint,
       }
       const isPart = written.some(one => (one === undefined ? hint === null && hasParts(name) : one.isPart))
@@ -45,7 +46,7 @@ function writtenBelow(
   fields: readonly ValueField[],
   path: readonly string[],
   columns: readonly string[],
-): { names: string[]; isPart: boolean } {
+): { names: string[]; isPart: boolean; isAmount: boolean } {
   let field: UsedField | undefined
   for (const [depth, name] of path.entries())
     field = (depth === 0 ? fields : membersOf(field)).find(one => !isFurther(one) && writtenName(one, depth === 0) === name)
@@ -53,7 +54,7 @@ function writtenBelow(
     field = membersOf(field).find(one => folded(one.name) === folded(name))
     return field === undefined ? name : writtenName(field, false)
   })
-  return { names, isPart: field !== undefined && hasDecodedFields([field]) }
+  return { names, isPart: field !== undefined && hasDecodedFields([field]), isAmount: field !== undefined && hasAmounts(field) }
 }
 
 /** As in type hints, a list has the members of its elements, and `*` stands for the values of a map. */

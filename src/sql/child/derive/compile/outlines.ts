@@ -6,7 +6,7 @@ import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { Copy, Outline, UsedField } from '../../../derive/plan.ts'
 import { duckdb } from '../../duckdb.ts'
 import type { RecordParts } from './outputs.ts'
-import { isFurther, itemOf, writtenName } from '../typed-fields.ts'
+import { hasAmounts, isFurther, itemOf, writtenName } from '../typed-fields.ts'
 
 const { DuckDBTypeId: ids } = duckdb
 const all = (outline: Outline, ...types: number[]) => types.map(type => [type, outline] as const)
@@ -47,30 +47,29 @@ function computed(type: DuckDBType): Outline | null {
 }
 
 function outlineOfCopy(fields: readonly ValueField[], { path, listDepth, lists }: Copy): Outline | null {
-  let outline = copied(fields, path, true)
+  let outline = copied({ type: fields }, path, true)
   // A path through a list yields a list of its values, of which a row has one.
   const depth = lists?.length ?? Number(listDepth !== undefined)
   for (let left = depth; left > 0 && typeof outline === 'object' && outline?.kind === 'list'; left--) outline = outline.of
   return outline
 }
 
-/** Returns the outline of the field at `path` below a column of this type. */
-function copied(type: ValueField['type'] | 'null', path: readonly string[], isTopLevel = false): Outline | null {
+/** Returns the outline of the field at `path` below a column. */
+function copied(column: Omit<UsedField, 'name'>, path: readonly string[], isTopLevel = false): Outline | null {
+  const { type, isDecoded, sqlType } = column
+  // Only rows can tell the members of a recursive part, so it counts as a field that has been null so far.
+  if (isDecoded !== undefined) return 'null'
   if (type === 'other') return null
   if (typeof type === 'string') {
+    if (isDecimal(type) && hasAmounts(column)) return { kind: 'amount', places: digitsOf(type).scale }
     if (isDecimal(type)) return digitsOf(type).scale === 0 ? 'long' : 'double'
     return type === 'integer' ? 'long' : type === 'float' ? 'double' : type === 'binary' ? 'string' : type
   }
   const kind = groupKind(type)
-  if (kind !== 'struct') return groupOf(kind, copied(typeOf(itemOf(type)), path))
-  const members = type.filter(field => !isFurther(field)).map(field => [writtenName(field, isTopLevel), typeOf(field)] as const)
+  if (kind !== 'struct') return groupOf(kind, copied({ ...itemOf(type), sqlType }, path))
+  const members = type.filter(field => !isFurther(field)).map(field => [writtenName(field, isTopLevel), field] as const)
   if (path.length === 0) return objectOf(members.map(([name, inner]) => [name, copied(inner, path)]))
-  return copied(members.find(([name]) => name === path[0])?.[1] ?? 'other', path.slice(1))
-}
-
-/** Only rows can tell the members of a recursive part, so it counts as a field that has been null so far. */
-function typeOf({ type, isDecoded }: UsedField): ValueField['type'] | 'null' {
-  return isDecoded === undefined ? type : 'null'
+  return copied(members.find(([name]) => name === path[0])?.[1] ?? { type: 'other' }, path.slice(1))
 }
 
 function groupOf(kind: 'list' | 'map', of: Outline | null): Outline | null {
