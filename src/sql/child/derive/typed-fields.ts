@@ -1,6 +1,5 @@
 /** Relates typed columns to the fields that producers write. */
 import { isMoneyType } from '../../../../storage/values/json-forms/quoted-values.ts'
-import type { LeafType } from '../../../../storage/values/leaf-column.ts'
 import { listStep } from '../../../../storage/values/repeats.ts'
 import { columnName, fieldName, groupKind, ownerOf } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
@@ -21,7 +20,7 @@ export function isFurther({ name, field = '' }: ValueField): boolean {
 /** Whether the column has amounts in quotes, or lists of them. */
 export function hasAmounts({ type, sqlType }: Pick<ValueField, 'type' | 'sqlType'>): boolean {
   while (typeof type === 'object' && groupKind(type) === 'list') type = itemOf(type).type
-  return sqlType !== undefined && typeof type === 'string' && isMoneyType(type as LeafType)
+  return sqlType !== undefined && typeof type === 'string' && isMoneyType(type)
 }
 
 /** The name that the producer has written for the field of a column. */
