@@ -620,6 +620,11 @@ test('equal numbers are one group, also in a field that began with booleans', as
   await expect(`SELECT count(*) FROM switches WHERE state::VARCHAR IN ('beta', '1.10')`, [2])
 })
 
+test('a field with the name of a column of the record is noticed if its first value is null', async () => {
+  await create('null_offsets', ['{"offset":null}', '{"offset":[]}', '{"offset":7}'], { 'bayou.value.format': 'bytes' })
+  await refused(api.call('POST /sql', { sql: 'SELECT max("offset") FROM null_offsets' }), 422, 'INCOMPLETE', /is ambiguous/)
+})
+
 test('equal values are one group, also if one spelling of the field has them in a column of text', async () => {
   await create(
     'spelled_ids',

@@ -445,7 +445,7 @@ export class MessageFields {
   /** The same for the top-level fields with these names. One message of each form or schema is decoded. */
   namesAmong(names: readonly string[], { rows, scope }: { readonly rows: string; readonly scope: Scope }): Promise<string[]> {
     const paths = names.map(name => [name])
-    const form = `TRY(json_keys(${pickedMembers}(${bytesColumn}, ${literal(JSON.stringify(paths))})))`
+    const form = `TRY(json_structure(${pickedMembers}(${bytesColumn}, ${literal(JSON.stringify(paths))})))`
     const schema = `CASE WHEN ${bytesColumn} < '\\x02'::BLOB THEN ${bytesColumn}[1:5] END, ${headerColumn}`
     return this.someNames(
       `(SELECT DISTINCT ON (${form}, ${schema}) ${bytesColumn}, ${headerColumn}, ${fileColumn}, ${rowColumn} FROM ${rows})`,
