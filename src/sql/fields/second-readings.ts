@@ -163,16 +163,14 @@ export class SecondReadings {
       const found = some.length > 2 ? await this.usesOf(some, { isPlaced: false }) : null
       return found?.uses.some(({ kind }) => kinds.test(kind)) === false ? [] : some
     }
-    const usedTexts = await ifUsed(texts, /^(equality|order|number|member|json)$/)
     let hasChanged = false
     for (const one of [
-      ...usedTexts,
+      ...(await ifUsed(texts, /^(equality|order|number|member|json)$/)),
       ...(hasFailed
         ? [...mixed, ...(await ifUsed(numbers, /^word$/))]
         : mixed.filter(some => isNamed(some) && /^(VARCHAR|JSON)$/.test(commonTypeOf(some.field)))),
     ])
       hasChanged = (await this.#try(one, hasFailed)) || hasChanged
-    for (const one of hasFailed ? usedTexts : []) hasChanged ||= await this.#try(one, true, true)
     return hasChanged
   }
 
@@ -182,10 +180,7 @@ export class SecondReadings {
     const doubles = [...texts, ...mixed].filter(isReadAsNumber)
     const mayRound = async (some: readonly ViewField[]): Promise<boolean> => {
       const found = await this.usesOf(some, { sql, doubles, isPlaced: false })
-      if (found !== null) return found.uses.some(({ kind, exactType }) => /^(equality|order)$/.test(kind) && exactType !== 'fraction')
-      if (some.length > 1) return true
-      // Some uses of a text, such as a slice, take no VARIANT. The field is the one that is cast if the cast goes away with its type.
-      return (await this.usesOf([], { sql, doubles, anyTyped: some }))?.conversions.includes('text as number') === false
+      return found?.uses.some(({ kind, exactType }) => /^(equality|order)$/.test(kind) && exactType !== 'fraction') !== false
     }
     const all = this.#views.flatMap(view =>
       view.usedFields
@@ -268,8 +263,7 @@ export class SecondReadings {
     return true
   }
 
-  /** `code[1]` of a text is a character. Only with `isLastResort` is it taken for an element of a list that the column has as JSON. */
-  async #try(one: ViewField, hasFailed = true, isLastResort = false): Promise<boolean> {
+  async #try(one: ViewField, hasFailed = true): Promise<boolean> {
     const { view, field } = one
     if (this.#tried.has(keyOf(one))) return false
     this.#tried.set(keyOf(one), [])
@@ -281,9 +275,10 @@ export class SecondReadings {
     const { uses } = found
     const has = (...kinds: Use['kind'][]): boolean => uses.some(({ kind }) => kinds.includes(kind))
     const isIndexed = has('member') && uses.every(({ member = '1' }) => /^\d+$/.test(member))
-    if (isIndexed && !isLastResort && scalarTypesOf(field).join() === 'VARCHAR') {
-      this.#tried.delete(keyOf(one))
-      return false
+    // `code[1]` of a text is a character. It is an element of a list that the column has as JSON only if a character does not bind there.
+    if (isIndexed && scalarTypesOf(field).join() === 'VARCHAR') {
+      this.#misusedTexts ??= await this.#findMisusedTexts()
+      if (has('order', 'number') || !this.#misusedTexts.some(other => keyOf(other) === keyOf(one))) return false
     }
     const isNumber = field.parts.length === 1 && isNumeric(scalarTypesOf(field)[0]!)
     // A filter that leaves out a word must also work while no row has that word.
